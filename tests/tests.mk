@@ -92,7 +92,8 @@ CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
     $(filter-out test_engine_tls test_engine_patience,$(call TESTS_IN,engine unit))
 CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh layers.sh)
 CONTROLS = 'tests/stress/test_any_short.sh build/$(1)/any build/$(1)/any-dlock'
-CORE := $(CORE_SCRIPTS) 'tests/stress/test_sim_short.sh build/debug/sim 60' $(call CONTROLS,debug) \
+SHORT_SIMULATION := 'tests/stress/test_sim_short.sh build/debug/sim 60'
+CORE := $(CORE_SCRIPTS) $(SHORT_SIMULATION) $(call CONTROLS,debug) \
     $(CORE_TESTS:%=build/debug/%) $(call REPLAY,debug,--mutations 20)
 # make test-rest, in three parts: scripts that mostly compile or simulate; the suites of the library
 # and the command, which `make check` runs only under ASan; and the others.
@@ -123,12 +124,32 @@ SANITIZED := 'tests/stress/test_sim_short.sh build/asan/sim 60' \
     $(addprefix build/asan/,$(call TESTS_IN,$(if $(QUICK),,stress model) live engine unit)) \
     $(if $(QUICK),,$(call REPLAY,asan,--mutations 50))
 
+# make test T=NAME. A variable T in the environment may be meant for another program.
+ifeq ($(origin T) $(MAKECMDGOALS),command line test)
+QUOTED_T := '$(subst ','\'',$(value T))'
+FOUND := $(shell sh tools/make/choose_tests.sh $(QUOTED_T) \
+    $(filter-out $(SEEDED:%=build/release/%),$(ALL)) $(SEEDED:%=build/debug/%) $(SHORT_SIMULATION))
+$(if $(FOUND),,$(error T names no test))
+TEST_SUITES := $(wordlist 2,$(words $(FOUND)),$(FOUND))
+# Some scripts run make themselves, which must not get T.
+TEST_CHOICE := MAKEFLAGS= $(if $(filter one,$(firstword $(FOUND))),DLOCK_TEST=$(QUOTED_T))
+CHOSEN_SCRIPTS := $(filter %.sh,$(subst ',,$(TEST_SUITES)))
+TEST_USES := $(if $(CHOSEN_SCRIPTS),$(call UNNAMED,debug,no examples) $(NEEDS_cli)) \
+    $(if $(filter-out tests/cli/%,$(CHOSEN_SCRIPTS)),$(NEEDS_rest)) \
+    $(if $(filter tests/examples/% $(SAMPLES),$(CHOSEN_SCRIPTS)),$(call UNNAMED,debug)) \
+    $(if $(findstring build/cxx/,$(TEST_SUITES)),support $(NEEDS_cxx) $(NEEDS_redis))
+else
+TEST_SUITES := $(CORE)
+TEST_CHOICE :=
+TEST_USES := $(NEEDS_cxx)
+endif
+
 # --- targets -----------------------------------------------------------------------------------
 
 test test-all: header-is-fresh
-$(call TARGET,test,$(call BUILT_FOR,$(CORE)) $(NEEDS_cxx))
-test:  ## run the core tests, in under two minutes
-	@DLOCK_SEEDS=1000 $(RUNNER) build/debug/log $(CORE)
+$(call TARGET,test,$(call BUILT_FOR,$(TEST_SUITES)) $(TEST_USES))
+test:  ## run the core tests, in under two minutes (T=NAME: one test or subject)
+	@$(TEST_CHOICE) DLOCK_SEEDS=1000 $(RUNNER) build/debug/log $(TEST_SUITES)
 
 $(call TARGET,test-all,$(call BUILT_FOR,$(ALL)) $(call UNNAMED,debug) $(NEEDS_rest))
 test-all:  ## run all tests

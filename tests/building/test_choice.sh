@@ -1,46 +1,65 @@
 #!/bin/sh
-# DLOCK_TEST runs one test by its name: in cmocka suites of each kind, and in scripts.
+# `make test T=NAME` and DLOCK_TEST run one test by its name: in cmocka suites, and in scripts.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
 
-# The second of the three groups runs side by side.
+# With an argument, the tests run side by side.
 cat >"$work/suite.c" <<'END'
 #include "tests/harness/side_by_side.h"
-static void one(void **state) { (void)state; }
-static void one_more(void **state) { (void)state; }
-static void nested(void **state) { (void)state; assert_null(getenv("DLOCK_TEST")); }
-static void beside(void **state) { (void)state; }
-static void broken(void **state) { (void)state; fail(); }
-int main(void)
-{
-    const struct CMUnitTest first[] = {cmocka_unit_test(one), cmocka_unit_test(one_more)};
-    const struct CMUnitTest second[] = {cmocka_unit_test(beside), cmocka_unit_test(broken)};
-    const struct CMUnitTest third[] = {cmocka_unit_test(nested)};
-    int failed = cmocka_run_group_tests(first, NULL, NULL);
-    failed += run_side_by_side(second, COUNT(second), 1);
-    return failed + cmocka_run_group_tests(third, NULL, NULL) > 0;
-}
+static int mark(void **state) { *state = "marked"; return 0; }
+#define MARKED mark, NULL
+TEST(one, MARKED) { assert_string_equal(*state, "marked"); }
+TEST(one_more) { assert_null(*state); }
+TEST(broken) { fail(); }
+TEST(nested) { assert_null(getenv("DLOCK_TEST")); }
+int main(int count, char **words) { return count > 1 ? run_side_by_side(1) : run_suite(); }
 END
 # shellcheck disable=SC2086 # flags are words
 run 120 ${CC:-cc} -std=gnu11 -I. $HIREDIS_CFLAGS -o "$work/suite" "$work/suite.c" \
-    tests/harness/choice.c tests/harness/side_by_side.c tests/harness/cleanup.c \
+    tests/harness/test.c tests/harness/side_by_side.c tests/harness/cleanup.c \
     tests/harness/timing.c -lcmocka
 check 'the sample suite compiles' is "$status" 0
 
-# runs NAME STATUS TESTS
+# runs VARIABLE STATUS TESTS
 runs() {
-    run 60 env DLOCK_TEST="$1" "$work/suite"
-    check "cmocka, '$1': status $2, and runs '$3'" \
-        is "$status $(sed -n 's/^\[ RUN  *\] //p' "$out" | xargs)" "$2 $3"
+    for way in '' side-by-side; do
+        run 60 env "$1" "$work/suite" $way
+        check "cmocka $way, '$1': status $2, and runs '$3'" \
+            is "$status $(sed -n 's/^\[ RUN  *\] //p' "$out" | xargs)" "$2 $3"
+    done
 }
-runs '' 1 'one one_more beside broken nested'
-runs one 0 one
-runs beside 0 beside
-runs broken 1 broken
-runs nested 0 nested
-runs 'one*' 2 ''
+runs DLOCK_TEST= 1 'one one_more broken nested'
+runs DLOCK_TEST=one 0 one
+runs DLOCK_TEST=broken 1 broken
+runs DLOCK_TEST=nested 0 nested
+runs DLOCK_LEAVE_OUT=broken,one 0 'one_more nested'
+runs 'DLOCK_TEST=one*' 2 ''
 check 'cmocka: a wrong name is reported' says "no test named 'one*'"
+
+# plans NAME SUITES: the names of the suites that `make test T=NAME` would run.
+plans() {
+    run 60 env -u MAKEFLAGS make -n RUNNER=runner test T="$1"
+    check "make test T='$1' runs $2" is \
+        "$(sed -n 's/.*runner [^ ]*//p' "$out" | grep -o 'test_[a-z_]*' | sort | xargs)" "$2"
+}
+plans a_release_removes_the_label test_engine_many
+check 'make test: names that one test' says "DLOCK_TEST='a_release_removes_the_label'"
+check 'make test: builds no other suite' eval '! says test_url'
+plans a_label_names_the_holder_and_nobody_else test_live_tools
+plans a_job_runs_once test_cxx
+plans 'a weakened test fails' test_mutants
+plans test_url test_url
+plans command_keep test_command_keep
+check 'make test: a suite runs all its tests' eval '! says DLOCK_TEST'
+plans cluster \
+    'test_engine_cluster test_engine_cluster_moves test_engine_cluster_nodes test_live_cluster'
+
+run 60 env -u MAKEFLAGS make test T=a_release_removes_teh_label
+check 'make test: an unknown name fails with the nearest names' \
+    eval "is $status 2 && says ' a_release_removes_the_label'"
+run 60 env -u MAKEFLAGS T=cluster make -n RUNNER=runner test
+check 'make test: ignores a T in the environment' says build/debug/test_url
 
 cat >"$work/script.sh" <<'END'
 . tests/harness/shell/checks.sh
@@ -71,8 +90,8 @@ reports pass 2 'the end/0 passed, 0 failed/0 passed, 1 failed'
 check 'script: a wrong name is reported' says "no check named 'pass'"
 
 # A suite that includes cmocka.h itself would run all its tests, whatever the name.
-check 'all suites get cmocka through choice.h' \
-    is "$(grep -rl '^#include <cmocka' tests)" tests/harness/choice.h
+check 'all suites get cmocka through test.h' \
+    is "$(grep -rl '^#include <cmocka' tests)" tests/harness/test.h
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

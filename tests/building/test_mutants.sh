@@ -10,7 +10,7 @@ for folder in cli engine/any live/any mutants/cli unit \
     harness/linked harness/live harness/model harness/proxy harness/servers/programs; do
     mkdir -p "$project/tests/$folder"
 done
-cp -R tests/harness/choice.* tests/harness/shell "$project/tests/harness"
+cp -R tests/harness/test.* tests/harness/shell "$project/tests/harness"
 cd "$project" || exit 1
 (cd tests/harness && touch model/model.c live/live.c proxy/relay.c servers/none.c)
 touch tests/live/any/test_live_any.c tests/engine/any/test_any.c tests/cli/test_command.sh
@@ -38,17 +38,12 @@ done:
 END
 cat >tests/unit/test_sums.c <<'END'
 #include "dlock.h"
-#include "tests/harness/choice.h"
+#include "tests/harness/test.h"
 static int was_run;
-static void it_doubles(void **state) { assert_int_equal(twice(3), 6); was_run = 1; }
-static void it_caps(void **state) { assert_int_equal(capped(11), 10); }
-static void it_is_second(void **state) { assert_true(was_run); }
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_doubles), cmocka_unit_test(it_caps), cmocka_unit_test(it_is_second)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+TEST(it_doubles) { assert_int_equal(twice(3), 6); was_run = 1; }
+TEST(it_caps) { assert_int_equal(capped(11), 10); }
+TEST(it_is_second) { assert_true(was_run); }
+int main(void) { return run_suite(); }
 END
 
 list=tests/mutants/list.txt

@@ -9,7 +9,7 @@
 #include <coroutine>
 #endif
 
-inline void futures_need_no_loop(scene &s)
+TEST(futures_need_no_loop)
 {
     const dlock::factory locks = s.open();
     dlock::lock first = locks.acquire_async("k").future().get();
@@ -27,7 +27,7 @@ inline void futures_need_no_loop(scene &s)
     CHECK(!once.future().get().error() && mentions(once.future().get().why(), "already taken"));
 }
 
-inline void a_callback_runs_in_the_result_thread_however_late_it_comes(scene &s)
+TEST(a_callback_runs_in_the_result_thread_however_late_it_comes)
 {
     const dlock::factory locks = s.open();
     std::promise<std::thread::id> where;
@@ -41,7 +41,7 @@ inline void a_callback_runs_in_the_result_thread_however_late_it_comes(scene &s)
     CHECK(where.get_future().get() != std::this_thread::get_id());
 }
 
-inline void long_work_in_a_callback_is_renewed_and_learns_of_a_loss(scene &s)
+TEST(long_work_in_a_callback_is_renewed_and_learns_of_a_loss)
 {
     std::atomic<bool> lost{false};
     std::atomic<int> stage{0};
@@ -60,7 +60,7 @@ inline void long_work_in_a_callback_is_renewed_and_learns_of_a_loss(scene &s)
     SOON(stage == 2);
 }
 
-inline void a_loop_gets_all_results_and_no_thread(scene &s)
+TEST(a_loop_gets_all_results_and_no_thread)
 {
     const int before = threads();
     const dlock::factory locks = s.open();
@@ -81,7 +81,7 @@ inline void a_loop_gets_all_results_and_no_thread(scene &s)
     CHECK(threads() == before);
 }
 
-inline void a_loop_that_comes_late_takes_over(scene &s)
+TEST(a_loop_that_comes_late_takes_over)
 {
     const dlock::factory locks = s.open();
     std::atomic<bool> got{false};
@@ -97,7 +97,7 @@ inline void a_loop_that_comes_late_takes_over(scene &s)
     SOON(turn(locks) && got);
 }
 
-inline void a_dropped_call_leaves_nothing(scene &s)
+TEST(a_dropped_call_leaves_nothing)
 {
     const dlock::factory locks = s.open();
     dlock::lock holder = locks.acquire("busy", dlock::options().expiry(ms(AMPLE_MS)));
@@ -113,7 +113,7 @@ inline void a_dropped_call_leaves_nothing(scene &s)
     SOON(!s.has("busy"));
 }
 
-inline void a_dropped_future_does_not_wait_for_the_result_thread(scene &s)
+TEST(a_dropped_future_does_not_wait_for_the_result_thread)
 {
     std::atomic<int> stage{0};
     const dlock::factory locks = s.open();
@@ -136,7 +136,7 @@ inline void a_dropped_future_does_not_wait_for_the_result_thread(scene &s)
     }
 }
 
-inline void a_dropped_release_is_sent_once(scene &s)
+TEST(a_dropped_release_is_sent_once)
 {
     dlock_stats stats;
     const dlock::factory locks = s.open();
@@ -145,7 +145,7 @@ inline void a_dropped_release_is_sent_once(scene &s)
     CHECK(stats.undone == 0 && stats.debts == 0);
 }
 
-inline void a_lock_cancels_its_started_call_before_it_waits(scene &s)
+TEST(a_lock_cancels_its_started_call_before_it_waits)
 {
     const dlock::factory locks = s.open();
     dlock_options forever = DLOCK_INIT;
@@ -162,7 +162,7 @@ inline void a_lock_cancels_its_started_call_before_it_waits(scene &s)
     CHECK(!granted);
 }
 
-inline void a_dropped_call_no_longer_reads_its_token(scene &s)
+TEST(a_dropped_call_no_longer_reads_its_token)
 {
     const dlock::factory locks = s.open();
     const auto page = static_cast<size_t>(sysconf(_SC_PAGESIZE));
@@ -177,7 +177,7 @@ inline void a_dropped_call_no_longer_reads_its_token(scene &s)
     SOON(turn(locks) && s.waiters("k") == 0);
 }
 
-inline void the_factorys_end_ends_every_call(scene &s)
+TEST(the_factorys_end_ends_every_call)
 {
     std::error_code told;
     std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
@@ -195,7 +195,7 @@ inline void the_factorys_end_ends_every_call(scene &s)
     CHECK(s.waiters("busy") == 0 && !s.has("free"));
 }
 
-inline void a_callback_may_destroy_the_factory(scene &s)
+TEST(a_callback_may_destroy_the_factory)
 {
     const auto locks = std::make_shared<dlock::factory>(s.open());
     CHECK(!locks->acquire_async("first").future().get().error());
@@ -210,7 +210,7 @@ inline void a_callback_may_destroy_the_factory(scene &s)
     SOON(returned && threads() == running - 2 && !s.has("k"));
 }
 
-inline void a_forked_child_does_not_wait_for_its_parents_calls(scene &s)
+TEST(a_forked_child_does_not_wait_for_its_parents_calls)
 {
     const dlock::factory locks = s.open();
     CHECK(locks.fd() >= 0);
@@ -228,7 +228,7 @@ inline void a_forked_child_does_not_wait_for_its_parents_calls(scene &s)
 }
 
 /* The child has only the result thread, so it ends when the callback returns. */
-inline void a_child_that_a_callback_forks_gets_no_further_result(scene &s)
+TEST(a_child_that_a_callback_forks_gets_no_further_result)
 {
     std::atomic<pid_t> child{0};
     const pid_t parent = getpid();
@@ -250,7 +250,7 @@ inline void a_child_that_a_callback_forks_gets_no_further_result(scene &s)
 }
 
 /* get() takes a call away from the result thread, which may be about to deliver it. */
-inline void waiting_threads_race_with_the_result_thread(scene &s)
+TEST(waiting_threads_race_with_the_result_thread)
 {
     const dlock::factory locks = s.open();
     std::vector<std::future<void>> workers(4);
@@ -302,7 +302,7 @@ inline task section(const dlock::factory &locks, std::atomic<int> &done, std::th
     done += released ? 1 : 0;
 }
 
-inline void coroutines_resume_where_the_manual_says(scene &s)
+TEST(coroutines_resume_where_the_manual_says)
 {
     for (const bool has_loop : {false, true}) {
         std::vector<task> tasks;
@@ -319,7 +319,7 @@ inline void coroutines_resume_where_the_manual_says(scene &s)
     }
 }
 
-inline void a_destroyed_coroutine_leaves_the_queue(scene &s)
+TEST(a_destroyed_coroutine_leaves_the_queue)
 {
     const dlock::factory locks = s.open();
     std::atomic<int> done{0};
@@ -338,7 +338,7 @@ inline task await_elsewhere(dlock::pending<dlock::lock> &call, std::error_code &
     result = (co_await call).error();
 }
 
-inline void a_destroyed_coroutine_is_not_resumed_by_a_call_that_outlives_it(scene &s)
+TEST(a_destroyed_coroutine_is_not_resumed_by_a_call_that_outlives_it)
 {
     const dlock::factory locks = s.open();
     std::error_code result;

@@ -16,7 +16,7 @@ template <class Mutex> void lose_and_unlock(scene &s, Mutex &m)
     s.remove(m.key());
 }
 
-inline void no_kind_of_unlock_waits_for_another_on_lost(scene &s)
+TEST(no_kind_of_unlock_waits_for_another_on_lost)
 {
     std::atomic<bool> is_busy{false};
     std::atomic<int> losses{0};
@@ -45,7 +45,7 @@ inline void no_kind_of_unlock_waits_for_another_on_lost(scene &s)
 }
 
 /* As after a restart. Each on_lost waits until all have begun. */
-inline void unlocks_at_the_same_time_do_not_wait_for_each_other(scene &s)
+TEST(unlocks_at_the_same_time_do_not_wait_for_each_other)
 {
     enum { THREADS = 8, ROUNDS = 10 };
     const dlock::factory locks = s.open();
@@ -82,7 +82,7 @@ inline void unlocks_at_the_same_time_do_not_wait_for_each_other(scene &s)
 }
 
 /* The callback thread finishes a close, and so runs the results that the close has cancelled. */
-inline void unlock_does_not_wait_for_a_result_that_a_close_delivers(scene &s)
+TEST(unlock_does_not_wait_for_a_result_that_a_close_delivers)
 {
     std::atomic<bool> may_close{false};
     std::atomic<bool> is_delivering{false};
@@ -119,7 +119,7 @@ inline void unlock_does_not_wait_for_a_result_that_a_close_delivers(scene &s)
     SOON(is_delivered && server_integer(&s.server, "EXISTS {busy}:queue") == 0);
 }
 
-inline void a_close_waits_for_an_on_lost_that_unlock_runs(scene &s)
+TEST(a_close_waits_for_an_on_lost_that_unlock_runs)
 {
     std::atomic<bool> has_begun{false};
     std::atomic<bool> has_ended{false};
@@ -137,7 +137,7 @@ inline void a_close_waits_for_an_on_lost_that_unlock_runs(scene &s)
     CHECK(has_ended);
 }
 
-inline void an_on_lost_that_unlock_runs_may_destroy_the_factory(scene &s)
+TEST(an_on_lost_that_unlock_runs_may_destroy_the_factory)
 {
     std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
     dlock::mutex m(*locks, "k", lost_in_unlock([&] { locks.reset(); }).renew(false));
@@ -154,7 +154,7 @@ inline bool is_blocked(int number)
 }
 
 /* The signal is sent to the callback thread alone, so it is never pending for the result thread. */
-inline void a_thread_that_a_callback_starts_gets_the_usual_mask(scene &s)
+TEST(a_thread_that_a_callback_starts_gets_the_usual_mask)
 {
     std::atomic<int> results{0};
     bool has_started = false;

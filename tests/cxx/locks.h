@@ -8,7 +8,7 @@ static_assert(std::is_nothrow_move_constructible<dlock::lock>::value, "for vecto
 static_assert(!std::is_copy_constructible<dlock::lock>::value, "a lock has one owner");
 static_assert(!std::is_convertible<int, dlock::detail::milliseconds>::value, "a time has a unit");
 
-inline void a_lock_is_released_at_the_end_of_its_block(scene &s)
+TEST(a_lock_is_released_at_the_end_of_its_block)
 {
     const dlock::factory locks = s.open();
     const std::string key = "orders:42";
@@ -31,7 +31,7 @@ inline void a_lock_is_released_at_the_end_of_its_block(scene &s)
     CHECK(lock.release_after(std::chrono::hours(1)) && s.lease("orders:42") > 3000000);
 }
 
-inline void a_job_runs_once(scene &s)
+TEST(a_job_runs_once)
 {
     const dlock::factory locks = s.open();
     const std::string id = "v1";
@@ -46,7 +46,7 @@ inline void a_job_runs_once(scene &s)
     CHECK(!lock.once_finish(nullptr, ms(0)) && lock);
 }
 
-inline void locks_move_and_outlive_their_factory(scene &s)
+TEST(locks_move_and_outlive_their_factory)
 {
     std::vector<dlock::lock> all;
     {
@@ -64,7 +64,7 @@ inline void locks_move_and_outlive_their_factory(scene &s)
     CHECK(!all.back() && mentions(all.back().why(), "closed") && !s.has("98"));
 }
 
-inline void keys_and_labels_are_taken_as_they_are(scene &s)
+TEST(keys_and_labels_are_taken_as_they_are)
 {
     const dlock::factory locks = s.open();
     const auto how = dlock::options().label(std::string("a label that is gone at once"));
@@ -84,7 +84,7 @@ inline void keys_and_labels_are_taken_as_they_are(scene &s)
     }
 }
 
-inline void no_duration_turns_into_a_default_or_into_forever(scene &s)
+TEST(no_duration_turns_into_a_default_or_into_forever)
 {
     const dlock::factory locks = s.open();
     const auto code = [&](const dlock::options &how) { return locks.acquire("k", how).error(); };
@@ -102,7 +102,7 @@ inline void no_duration_turns_into_a_default_or_into_forever(scene &s)
     CHECK(server_scripts(&s.server) == before + 4);
 }
 
-inline void every_option_reaches_the_library(scene &s)
+TEST(every_option_reaches_the_library)
 {
     const dlock::factory locks = s.open();
     const dlock::lock seat = locks.acquire("seats", dlock::options().holders(2));
@@ -123,7 +123,7 @@ inline void every_option_reaches_the_library(scene &s)
     CHECK(nowhere.acquire("k", dlock::options().fail_open()).is_degraded());
 }
 
-inline void a_factory_that_failed_says_why(scene & /* unused */)
+TEST(a_factory_that_failed_says_why)
 {
     std::error_code code;
     const dlock::factory locks("redis://127.0.0.1:port", code);
@@ -142,7 +142,7 @@ inline void a_factory_that_failed_says_why(scene & /* unused */)
     }
 }
 
-inline void the_guards_exception_has_its_sentence_once(scene &s)
+TEST(the_guards_exception_has_its_sentence_once)
 {
     const dlock::factory locks = s.open();
     dlock::guard guard(locks.get(), "k", dlock_options(), dlock::defer);
@@ -156,7 +156,7 @@ inline void the_guards_exception_has_its_sentence_once(scene &s)
     }
 }
 
-inline void on_lost_follows_a_lock_that_keeps_moving(scene &s)
+TEST(on_lost_follows_a_lock_that_keeps_moving)
 {
     const dlock::factory locks = s.open();
     for (int round = 0; round < 10; round++) {
@@ -175,7 +175,7 @@ inline void on_lost_follows_a_lock_that_keeps_moving(scene &s)
     }
 }
 
-inline void on_lost_may_destroy_its_lock(scene &s)
+TEST(on_lost_may_destroy_its_lock)
 {
     const dlock::factory locks = s.open();
     std::unique_ptr<dlock::lock> lock;
@@ -195,7 +195,7 @@ inline void on_lost_may_destroy_its_lock(scene &s)
     SOON(gone);
 }
 
-inline void acquire_all_takes_all_keys_or_none(scene &s)
+TEST(acquire_all_takes_all_keys_or_none)
 {
     const dlock::factory locks = s.open();
     const std::string b = "b";
@@ -218,7 +218,7 @@ inline void acquire_all_takes_all_keys_or_none(scene &s)
     CHECK(locks.acquire_all({"e", "e"}).error() == DLOCK_ARGUMENT);
 }
 
-inline void a_token_ends_waits_on_all_factories(scene &s)
+TEST(a_token_ends_waits_on_all_factories)
 {
     const dlock::factory one = s.open();
     const dlock::factory other = s.open();
@@ -237,7 +237,7 @@ inline void a_token_ends_waits_on_all_factories(scene &s)
 }
 
 #ifdef __cpp_lib_jthread
-inline void a_stop_is_never_lost(scene &s)
+TEST(a_stop_is_never_lost)
 {
     const dlock::factory locks = s.open();
     const auto how = patient().no_queue().retry_delay(ms(AMPLE_MS));

@@ -14,7 +14,7 @@ template <class Function> auto elsewhere(Function function) -> decltype(function
 }
 
 /* ThreadSanitizer checks that the mutex orders the plain accesses. */
-inline void threads_share_one_mutex(scene &s)
+TEST(threads_share_one_mutex)
 {
     const dlock::factory locks = s.open();
     dlock::mutex m(locks, "k");
@@ -38,7 +38,7 @@ inline void threads_share_one_mutex(scene &s)
     CHECK(sections == 200 && !s.has("k") && !m.is_acquired() && !m.error());
 }
 
-inline void try_lock_makes_one_attempt_whatever_the_options_say(scene &s)
+TEST(try_lock_makes_one_attempt_whatever_the_options_say)
 {
     const dlock::factory locks = s.open();
     dlock::mutex m(locks, "k", patient().retries(100));
@@ -60,7 +60,7 @@ inline void try_lock_makes_one_attempt_whatever_the_options_say(scene &s)
     CHECK(m.try_lock_shared_for(std::chrono::hours::max()));
 }
 
-inline void readers_share_and_a_writer_waits(scene &s)
+TEST(readers_share_and_a_writer_waits)
 {
     const dlock::factory locks = s.open();
     dlock::mutex m(locks, "k");
@@ -80,7 +80,7 @@ inline void readers_share_and_a_writer_waits(scene &s)
 #endif
 }
 
-inline void a_mutex_renews_unless_it_is_told_not_to(scene &s)
+TEST(a_mutex_renews_unless_it_is_told_not_to)
 {
     const dlock::factory locks = s.open();
     const auto how = dlock::options().expiry(ms(3 * SHORT_MS));
@@ -92,7 +92,7 @@ inline void a_mutex_renews_unless_it_is_told_not_to(scene &s)
     CHECK(renewed.is_acquired() && expiring.error() == DLOCK_LOST);
 }
 
-inline void a_loss_is_reported_once_and_lets_no_second_thread_in(scene &s)
+TEST(a_loss_is_reported_once_and_lets_no_second_thread_in)
 {
     std::atomic<int> losses{0};
     const std::thread::id caller = std::this_thread::get_id();
@@ -132,7 +132,7 @@ template <class Function> bool throws(dlock_code code, const char *part, Functio
     return false;
 }
 
-inline void lock_throws_what_waiting_cannot_fix(scene &s)
+TEST(lock_throws_what_waiting_cannot_fix)
 {
     std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
     dlock::mutex m(*locks, "k");
@@ -165,7 +165,7 @@ inline void lock_throws_what_waiting_cannot_fix(scene &s)
 
 /* The loss is noticed, and on_lost runs, inside the mutex's call. */
 /* The call is slow to return, because a callback runs inside it. */
-inline void the_factorys_destructor_waits_for_a_call_of_a_mutex(scene &s)
+TEST(the_factorys_destructor_waits_for_a_call_of_a_mutex)
 {
     std::atomic<bool> is_inside{false};
     std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
@@ -185,7 +185,7 @@ inline void the_factorys_destructor_waits_for_a_call_of_a_mutex(scene &s)
     CHECK(waits.get());
 }
 
-inline void a_callback_may_destroy_the_factory_during_lock(scene &s)
+TEST(a_callback_may_destroy_the_factory_during_lock)
 {
     std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
     dlock::mutex m(*locks, "k", dlock::options().renew(false));
@@ -196,7 +196,7 @@ inline void a_callback_may_destroy_the_factory_during_lock(scene &s)
     CHECK(throws(DLOCK_CANCELLED, "", [&] { m.lock(); }) && !s.has("other"));
 }
 
-inline void a_callback_may_destroy_the_factory_and_join_a_waiter(scene &s)
+TEST(a_callback_may_destroy_the_factory_and_join_a_waiter)
 {
     std::atomic<bool> is_joined{false};
     std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
@@ -215,7 +215,7 @@ inline void a_callback_may_destroy_the_factory_and_join_a_waiter(scene &s)
 }
 
 /* The callback thread starts while a caller runs on_lost, and must wait for that. */
-inline void a_callback_may_unlock_a_lost_mutex(scene &s)
+TEST(a_callback_may_unlock_a_lost_mutex)
 {
     int losses = 0;
     const dlock::factory locks = s.open();
@@ -228,7 +228,7 @@ inline void a_callback_may_unlock_a_lost_mutex(scene &s)
     SOON(turn(locks) && losses == 1);
 }
 
-inline void a_forked_child_destroys_a_mutex_that_is_in_use(scene &s)
+TEST(a_forked_child_destroys_a_mutex_that_is_in_use)
 {
     const dlock::factory locks = s.open();
     dlock::mutex m(locks, "k");
@@ -246,7 +246,7 @@ inline void a_forked_child_destroys_a_mutex_that_is_in_use(scene &s)
     server_continue(&s.server);
 }
 
-inline void lock_tries_again_if_a_grant_expires_during_a_callback(scene &s)
+TEST(lock_tries_again_if_a_grant_expires_during_a_callback)
 {
     bool has_stalled = false;
     dlock_config config = DLOCK_INIT;
@@ -264,7 +264,7 @@ inline void lock_tries_again_if_a_grant_expires_during_a_callback(scene &s)
 }
 
 /* fail_open lets the second thread past the silent server, but not past the first thread. */
-inline void try_lock_for_keeps_its_time_while_another_thread_is_inside(scene &s)
+TEST(try_lock_for_keeps_its_time_while_another_thread_is_inside)
 {
     const dlock::factory locks = s.open();
     dlock::mutex m(locks, "k", dlock::options().fail_open());
@@ -278,7 +278,7 @@ inline void try_lock_for_keeps_its_time_while_another_thread_is_inside(scene &s)
 }
 
 /* The standard allows this while the first thread is still inside unlock(). */
-inline void the_last_user_may_destroy_the_mutex(scene &s)
+TEST(the_last_user_may_destroy_the_mutex)
 {
     const dlock::factory locks = s.open();
     for (int i = 0; i < 50; i++) {
@@ -296,7 +296,7 @@ inline void the_last_user_may_destroy_the_mutex(scene &s)
 
 /* --- dlock::recursive_mutex */
 
-inline void only_the_outermost_lock_and_unlock_reach_the_server(scene &s)
+TEST(only_the_outermost_lock_and_unlock_reach_the_server)
 {
     const dlock::factory locks = s.open();
     dlock::recursive_mutex m(locks, "k", dlock::options().expiry(ms(AMPLE_MS)).renew(false));
@@ -325,7 +325,7 @@ inline void only_the_outermost_lock_and_unlock_reach_the_server(scene &s)
 }
 
 /* ThreadSanitizer checks that the mutex also protects its own depth. */
-inline void threads_share_one_recursive_mutex(scene &s)
+TEST(threads_share_one_recursive_mutex)
 {
     const dlock::factory locks = s.open();
     dlock::recursive_mutex m(locks, "k");
@@ -346,7 +346,7 @@ inline void threads_share_one_recursive_mutex(scene &s)
     CHECK(steps == 100 && !s.has("k"));
 }
 
-inline void a_nested_lock_fails_once_the_lock_is_gone(scene &s)
+TEST(a_nested_lock_fails_once_the_lock_is_gone)
 {
     std::unique_ptr<dlock::factory> locks(new dlock::factory(s.open()));
     dlock::recursive_mutex m(*locks, "k", dlock::options().expiry(ms(3 * SHORT_MS)));
@@ -380,7 +380,7 @@ inline void a_nested_lock_fails_once_the_lock_is_gone(scene &s)
 
 /* The pause is random, and after such a slow refusal it is up to 500 ms. The contests below need it
  * only if their threads really run at the same time, which they may not on a busy machine. */
-inline void lock_pauses_after_a_failed_try_lock(scene &s)
+TEST(lock_pauses_after_a_failed_try_lock)
 {
     const dlock::factory locks = s.open();
     dlock::mutex m(locks, "k");
@@ -434,7 +434,7 @@ struct contest {
     }
 };
 
-inline void opposite_orders_make_progress_in_threads(scene &s)
+TEST(opposite_orders_make_progress_in_threads)
 {
     for (const bool shares : {true, false}) {
         const dlock::factory locks = s.open();
@@ -455,7 +455,7 @@ inline void opposite_orders_make_progress_in_threads(scene &s)
     }
 }
 
-inline void opposite_orders_make_progress_in_processes(scene &s)
+TEST(opposite_orders_make_progress_in_processes)
 {
     contest *it = new (shared_memory(sizeof *it)) contest();
     const auto rival = [](void *shared) {

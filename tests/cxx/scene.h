@@ -92,10 +92,12 @@ template <void (*test)(scene &)> void with_server(void ** /* state */)
     test(it);
     server_stop(&it.server);
 }
-#define TEST(test) \
-    CMUnitTest \
-    { \
-#test, with_server < test>, nullptr, nullptr, nullptr \
-    }
+
+/* As in C, but a test gets its scene as `s`. */
+#undef TEST
+#define TEST(name) \
+    static void name(scene &s); \
+    TEST_REGISTRATION(name, with_server<name>, nullptr, nullptr) \
+    static void name(scene &s __attribute__((unused)))
 
 #endif /* CXX_SCENE_H */

@@ -3,13 +3,13 @@
 #define DLOCK_IMPLEMENTATION
 #include "tests/cxx/scene.h"
 
-static void a_bad_url_gives_a_false_factory(scene & /* unused */)
+TEST(a_bad_url_gives_a_false_factory)
 {
     const dlock::factory locks("redis://127.0.0.1:port");
     CHECK(!locks && locks.error() == DLOCK_ARGUMENT && mentions(locks.acquire("k").why(), "port"));
 }
 
-static void without_a_loop_an_asynchronous_call_blocks(scene &s)
+TEST(without_a_loop_an_asynchronous_call_blocks)
 {
     const dlock::factory locks = s.open();
     bool released = false;
@@ -22,7 +22,7 @@ static void without_a_loop_an_asynchronous_call_blocks(scene &s)
                    "Without threads"));
 }
 
-static void with_a_loop_it_does_not(scene &s)
+TEST(with_a_loop_it_does_not)
 {
     const dlock::factory locks = s.open();
     dlock::lock holder = locks.acquire("k");
@@ -34,7 +34,7 @@ static void with_a_loop_it_does_not(scene &s)
     SOON(turn(locks) && next);
 }
 
-static void a_mutex_must_be_told_not_to_renew(scene &s)
+TEST(a_mutex_must_be_told_not_to_renew)
 {
     const dlock::factory locks = s.open();
     dlock::mutex renewed(locks, "k");
@@ -46,7 +46,7 @@ static void a_mutex_must_be_told_not_to_renew(scene &s)
     CHECK(plain.is_acquired() && s.has("k"));
 }
 
-static void lock_does_not_return_without_the_lock(scene &s)
+TEST(lock_does_not_return_without_the_lock)
 {
     const dlock::factory locks = s.open();
     dlock::mutex m(locks, "data", dlock::options().renew(false));
@@ -56,7 +56,7 @@ static void lock_does_not_return_without_the_lock(scene &s)
     CHECK(m.is_acquired());
 }
 
-static void a_nested_lock_returns_after_a_loss_and_needs_its_unlock(scene &s)
+TEST(a_nested_lock_returns_after_a_loss_and_needs_its_unlock)
 {
     const dlock::factory locks = s.open();
     dlock::recursive_mutex m(locks, "k", dlock::options().expiry(ms(SHORT_MS)).renew(false));
@@ -72,13 +72,5 @@ static void a_nested_lock_returns_after_a_loss_and_needs_its_unlock(scene &s)
 
 int main()
 {
-    static const CMUnitTest tests[] = {
-        TEST(a_bad_url_gives_a_false_factory),
-        TEST(without_a_loop_an_asynchronous_call_blocks),
-        TEST(with_a_loop_it_does_not),
-        TEST(a_mutex_must_be_told_not_to_renew),
-        TEST(lock_does_not_return_without_the_lock),
-        TEST(a_nested_lock_returns_after_a_loss_and_needs_its_unlock),
-    };
-    return run_side_by_side(tests, COUNT(tests), 2);
+    return run_side_by_side(2);
 }

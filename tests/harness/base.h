@@ -18,7 +18,7 @@
 #include <hiredis/hiredis.h>
 #include <poll.h>
 
-#include "tests/harness/choice.h"
+#include "tests/harness/test.h"
 
 #define COUNT(table) (sizeof(table) / sizeof *(table))
 

@@ -83,8 +83,10 @@ static bool side_end(struct side *side, int status, bool *failed)
     return true;
 }
 
-int run_side_by_side(const struct CMUnitTest *tests, size_t count, int processes)
+int run_side_by_side(int processes)
 {
+    size_t count;
+    const struct CMUnitTest *tests = tests_choose(&count);
     struct side sides[SIDES_MAX];
     size_t started = 0;
     size_t ended = 0;
@@ -97,10 +99,6 @@ int run_side_by_side(const struct CMUnitTest *tests, size_t count, int processes
             int status = 0;
             if (sides[i].pid > 0 && waitpid(sides[i].pid, &status, WNOHANG) == sides[i].pid) {
                 ended += side_end(&sides[i], status, &failed) ? 1 : 0;
-            }
-            while (started < count && !test_is_chosen(tests[started].name)) {
-                started++;
-                ended++;
             }
             if (sides[i].pid == 0 && started < count) {
                 memset(&sides[i], 0, sizeof sides[i]);

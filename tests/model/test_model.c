@@ -79,25 +79,8 @@ static int end(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_command_and_odd_script_is_compared_on_every_kind_of_key),
-        cmocka_unit_test(it_answers_and_keeps_and_tells_what_a_server_does),
-        cmocka_unit_test(it_does_so_with_the_clock_of_the_server),
-        cmocka_unit_test(a_key_is_over_when_its_last_millisecond_is),
-        cmocka_unit_test(without_a_right_to_channels_nothing_is_published_or_subscribed),
-        cmocka_unit_test(who_subscribes_to_a_pattern_is_counted_by_publish),
-        cmocka_unit_test(info_says_who_is_the_master),
-        cmocka_unit_test(conditional_commands_answer_as_on_this_server),
-        cmocka_unit_test_setup_teardown(nodes_answer_as_real_ones_at_each_stage_of_a_migration,
-                                        pair_start, pair_stop),
-        cmocka_unit_test(a_sentinel_answers_as_a_real_one_does),
-        cmocka_unit_test(sha1_is_that_of_the_server_at_every_length),
-        cmocka_unit_test(models_that_share_a_lua_share_nothing_else),
-        cmocka_unit_test(many_keys_and_members_keep_their_order),
-        cmocka_unit_test(a_script_call_costs_little),
-    };
     if (getenv("DLOCK_SEEDS") == NULL) {
         watchdog(280);
     }
-    return cmocka_run_group_tests(tests, begin, end);
+    return run_suite_between(begin, end);
 }

@@ -5,14 +5,13 @@
 #include "tests/harness/model/request.h"
 #include "tests/harness/model/stream.h"
 
-#include "tests/harness/choice.h"
+#include "tests/harness/test.h"
 
-static void a_request_is_read_when_all_of_it_is_there(void **state)
+TEST(a_request_is_read_when_all_of_it_is_there)
 {
     static const char text[] = "*3\r\n$3\r\nSET\r\n$0\r\n\r\n$12\r\n17 and\r\nmore\r\n*1\r\n";
     size_t whole = sizeof text - 1 - 4;
     struct request request;
-    (void)state;
     for (size_t count = 0; count < whole; count++) {
         assert_int_equal(request_read(&request, text, count), 0);
     }
@@ -26,7 +25,7 @@ static void a_request_is_read_when_all_of_it_is_there(void **state)
     assert_int_equal(word_number(&request, 3), 0);
 }
 
-static void what_is_no_request_is_refused(void **state)
+TEST(what_is_no_request_is_refused)
 {
     static const char *const texts[] = {"PING\r\n",
                                         "*0\r\n",
@@ -40,7 +39,6 @@ static void what_is_no_request_is_refused(void **state)
                                         "*1\r\n$3\r\nPING\r\n",
                                         "*2\r\n$4\r\nPING\r\n*1\r\n"};
     struct request request;
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         if (request_read(&request, texts[i], strlen(texts[i])) != -1) {
             fail_msg("taken: %s", texts[i]);
@@ -48,10 +46,9 @@ static void what_is_no_request_is_refused(void **state)
     }
 }
 
-static void bytes_arrive_in_order_and_when_they_are_due(void **state)
+TEST(bytes_arrive_in_order_and_when_they_are_due)
 {
     static struct stream stream;
-    (void)state;
     stream_clear(&stream);
     assert_int_equal(stream_next(&stream, 0), STREAM_NEVER);
     assert_int_equal(stream_put(&stream, "abc", 3, 10), 3);
@@ -69,11 +66,10 @@ static void bytes_arrive_in_order_and_when_they_are_due(void **state)
     assert_memory_equal(stream.bytes + stream.from, "e", 1);
 }
 
-static void a_full_stream_takes_what_fits_and_goes_on_when_it_was_read(void **state)
+TEST(a_full_stream_takes_what_fits_and_goes_on_when_it_was_read)
 {
     static struct stream stream;
     static char bytes[STREAM_ROOM];
-    (void)state;
     stream_clear(&stream);
     for (int i = 0; i < 2 * STREAM_MARKS; i++) {
         assert_int_equal(stream_put(&stream, "x", 1, i), 1);
@@ -87,11 +83,5 @@ static void a_full_stream_takes_what_fits_and_goes_on_when_it_was_read(void **st
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_request_is_read_when_all_of_it_is_there),
-        cmocka_unit_test(what_is_no_request_is_refused),
-        cmocka_unit_test(bytes_arrive_in_order_and_when_they_are_due),
-        cmocka_unit_test(a_full_stream_takes_what_fits_and_goes_on_when_it_was_read),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

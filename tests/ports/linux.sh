@@ -60,7 +60,7 @@ build_shared_objects() {
         STRSIGNAL SIGLONGJMP GCC_THREAD_LOCAL_STORAGE)" $sources/cmocka/src/cmocka.c
     library lua "-include stdio.h -DLUA_USE_POSIX -I$sources/lua5.1/src -Dmain=lua_main" \
         $sources/lua5.1/etc/all.c
-    for part in $harness_sources tests/harness/model/model.c tests/ports/leave_out.c; do
+    for part in $harness_sources tests/harness/model/model.c; do
         build -c -o "$directory/${part##*/}.o" "$part"
         objects="$objects $directory/${part##*/}.o"
     done
@@ -82,8 +82,7 @@ build_suite() {
         grep -q '^#define DLOCK_' "$1" || shared="-iquote $directory/declared $directory/library.o"
         ;;
     esac
-    build -o "$directory/$name" "$1" $shared $objects $rpath -Wl,--wrap=_cmocka_run_group_tests \
-        -lm -pthread
+    build -o "$directory/$name" "$1" $shared $objects $rpath -lm -pthread
     left_out=
     [ -z "$emulator" ] || while read -r where suite test reason; do
         [ "$where" = all ] || [ "$where" = "$system" ] || continue

@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "tests/harness/choice.h"
+#include "tests/harness/test.h"
 
 #include "dlock.h"
 #include "stress/shared/judge/judge.h"

@@ -5,7 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "tests/harness/choice.h"
+#include "tests/harness/test.h"
 
 enum { A, B, C, D };
 
@@ -50,47 +50,41 @@ static const char *findings(int servers, struct event *events, size_t count)
     return text;
 }
 
-static void the_tolerance_is_fixed(void **state)
+TEST(the_tolerance_is_fixed)
 {
-    (void)state;
     FINDS("overlap", TAKES(0, A), TAKES(978, B));
     FINDS("", TAKES(0, A), TAKES(979, B));
 }
 
-static void a_hold_ends_with_a_release_a_death_or_a_notice(void **state)
+TEST(a_hold_ends_with_a_release_a_death_or_a_notice)
 {
-    (void)state;
     FINDS("", TAKES(0, A), FREES(600, A), TAKES(700, B));
     FINDS("", TAKES(0, A), AT(600, A, WORKER_KILLED), TAKES(700, B));
     FINDS("", TAKES(0, A), AT(600, A, SAID_LOST_KEY), TAKES(700, B));
 }
 
 /* The lock of flock(1) ends with its process, which can be before the judge sees the exit. */
-static void a_worker_that_exits_is_sure_to_hold_only_until_its_last_line(void **state)
+TEST(a_worker_that_exits_is_sure_to_hold_only_until_its_last_line)
 {
-    (void)state;
     FINDS("", TAKES(0, A), TAKES(100, B), AT(200, A, WORKER_EXITED));
     FINDS("overlap", TAKES(0, A), TAKES(100, B), AT(150, A, SAID_OTHER), AT(200, A, WORKER_EXITED));
     FINDS("overlap", TAKES(0, A), TAKES(100, B), AT(200, B, WORKER_EXITED));
 }
 
-static void a_lease_counts_from_the_first_request(void **state)
+TEST(a_lease_counts_from_the_first_request)
 {
-    (void)state;
     FINDS("overlap", ASKS(0, A), AT(500, A, PROXY_FORWARDED), GETS(501, A), TAKES(1200, B));
     FINDS("", ASKS(0, A), AT(1, A, PROXY_FORWARDED), AT(500, A, PROXY_FORWARDED), GETS(501, A),
           TAKES(1200, B));
 }
 
-static void the_lease_of_a_waiter_counts_from_the_hold_before_it(void **state)
+TEST(the_lease_of_a_waiter_counts_from_the_hold_before_it)
 {
-    (void)state;
     FINDS("overlap", TAKES(0, A), ASKS(2, B), FREES(900, A), GETS(902, B), TAKES(1500, C));
 }
 
-static void a_late_claim_counts_only_if_the_library_could_know(void **state)
+TEST(a_late_claim_counts_only_if_the_library_could_know)
 {
-    (void)state;
     FINDS("", ASKS(0, A), TAKES(1100, B), GETS(1200, A));
     FINDS("expired", ASKS(0, A), TAKES(1100, B), AT(1199, A, PROXY_DELIVERED), GETS(1200, A));
     FINDS("", TAKES(0, A), AT(900, A, ASKED_HELD), TAKES(1100, B), AT(1200, A, SAID_YES));
@@ -98,9 +92,8 @@ static void a_late_claim_counts_only_if_the_library_could_know(void **state)
           AT(1200, A, SAID_YES));
 }
 
-static void a_hold_is_over_for_good_once_another_worker_has_acquired(void **state)
+TEST(a_hold_is_over_for_good_once_another_worker_has_acquired)
 {
-    (void)state;
     FINDS("stale-hold", TAKES(0, A), TAKES(1100, B), FREES(1200, B), CLAIMS(9000, A));
     FINDS("stale-hold", TAKES(0, A), TAKES(1100, B), CLAIMS(9000, A));
     FINDS("", TAKES(0, A), ASKS(2, B), CLAIMS(9000, A));
@@ -108,31 +101,27 @@ static void a_hold_is_over_for_good_once_another_worker_has_acquired(void **stat
           CLAIMS(1500, A));
 }
 
-static void a_holder_is_not_stale_for_a_grant_that_it_cannot_know_of(void **state)
+TEST(a_holder_is_not_stale_for_a_grant_that_it_cannot_know_of)
 {
-    (void)state;
     FINDS("", ASKS(0, B), TAKES(1100, A), GETS(2500, B), CLAIMS(2600, A));
     FINDS("", TAKES(0, A), AT(1500, NO_WORKER, SERVER_FORGOT), TAKES(1600, B), FREES(1700, B),
           CLAIMS(1800, A));
     FINDS("overlap", TAKES(0, A), TAKES(100, B), FREES(200, B), CLAIMS(300, A));
 }
 
-static void an_overlap_after_a_late_release_is_blamed_on_it(void **state)
+TEST(an_overlap_after_a_late_release_is_blamed_on_it)
 {
-    (void)state;
     FINDS("foreign-release", TAKES(0, A), TAKES(1100, B), FREES(1200, A), TAKES(1300, C));
 }
 
-static void lost_data_excuses_only_the_leases_before_it(void **state)
+TEST(lost_data_excuses_only_the_leases_before_it)
 {
-    (void)state;
     FINDS("data-loss", TAKES(0, A), AT(5, NO_WORKER, SERVER_FORGOT), TAKES(10, B));
     FINDS("overlap", AT(5, NO_WORKER, SERVER_FORGOT), TAKES(6, A), TAKES(10, B));
 }
 
-static void busy_and_error_must_not_be_confused(void **state)
+TEST(busy_and_error_must_not_be_confused)
 {
-    (void)state;
     FINDS("false-busy", ASKS(0, A), AT(1, A, SAID_BUSY));
     FINDS("", ASKS(0, A), FAILS(1, A, 0), ASKS(2, A), AT(3, A, SAID_BUSY));
     FINDS("false-error", TAKES(0, A), ASKS(2, B), FAILS(500, B, 10));
@@ -140,26 +129,23 @@ static void busy_and_error_must_not_be_confused(void **state)
     FINDS("", TAKES(0, A), AT(2, NO_WORKER, STORY_FAULT), ASKS(3, B), FAILS(500, B, 10));
 }
 
-static void the_last_worker_tells_starved_from_stuck(void **state)
+TEST(the_last_worker_tells_starved_from_stuck)
 {
-    (void)state;
     FINDS("", AT(0, B, WORKER_UNSERVED));
     FINDS("starved", AT(0, B, WORKER_UNSERVED), TAKES(1, D));
     FINDS("stuck", AT(0, B, WORKER_UNSERVED), AT(7000, D, WORKER_UNSERVED));
 }
 
-static void old_fences_and_false_losses_are_noted(void **state)
+TEST(old_fences_and_false_losses_are_noted)
 {
-    (void)state;
     FINDS("old-fence", ASKS(0, A), FENCE(1, A, 7), FREES(2, A), ASKS(4, B), FENCE(5, B, 7));
     FINDS("", ASKS(0, A), FENCE(1, A, 7), FREES(2, A), ASKS(4, B), FENCE(5, B, 8));
     FINDS("false-lost", TAKES(0, A), FREES(2, A), AT(4, A, SAID_LOST));
     FINDS("", TAKES(0, A), AT(2, A, ASKED_RELEASE), AT(1100, A, SAID_LOST));
 }
 
-static void a_quorum_is_excused_only_if_the_losses_free_a_majority(void **state)
+TEST(a_quorum_is_excused_only_if_the_losses_free_a_majority)
 {
-    (void)state;
     FINDS_ON(3, "overlap", A_HAS_THREE, JUMPS(5, 0), TAKES(10, B));
     FINDS_ON(3, "overlap", A_HAS_THREE, ASKS(4, B), JUMPS(5, 0), GETS(10, B));
     FINDS_ON(3, "data-loss", A_HAS_THREE, JUMPS(5, 0), JUMPS(5, 1), TAKES(10, B));
@@ -169,9 +155,8 @@ static void a_quorum_is_excused_only_if_the_losses_free_a_majority(void **state)
     FINDS_ON(4, "overlap", TAKES(0, A), JUMPS(5, 0), TAKES(10, B));
 }
 
-static void a_server_that_may_have_refused_does_not_count_for_the_holder(void **state)
+TEST(a_server_that_may_have_refused_does_not_count_for_the_holder)
 {
-    (void)state;
     FINDS_ON(3, "data-loss", ON(0, C, PROXY_FORWARDED, 2), A_HAS_THREE, JUMPS(5, 0), TAKES(10, B));
     FINDS_ON(3, "data-loss", ON(0, NO_WORKER, SERVER_FULL, 2), A_HAS_THREE, JUMPS(5, 0),
              TAKES(10, B));
@@ -179,27 +164,24 @@ static void a_server_that_may_have_refused_does_not_count_for_the_holder(void **
              TAKES(10, B));
 }
 
-static void only_a_quorum_can_survive_a_restart_without_data(void **state)
+TEST(only_a_quorum_can_survive_a_restart_without_data)
 {
-    (void)state;
     FINDS("data-loss", TAKES(0, A), EMPTIES(5, 0), TAKES(10, B));
     FINDS_ON(3, "empty-vote", A_HAS_TWO, EMPTIES(5, 0), TAKES(10, B));
     FINDS_ON(3, "empty-vote", A_HAS_THREE, EMPTIES(5, 0), JUMPS(5, 1), TAKES(10, B));
     FINDS_ON(3, "overlap", A_HAS_THREE, EMPTIES(5, 0), TAKES(10, B));
 }
 
-static void a_late_minority_counts_only_if_the_library_waited_for_it(void **state)
+TEST(a_late_minority_counts_only_if_the_library_waited_for_it)
 {
-    (void)state;
     FINDS_ON(3, "", ASKS(0, A), TAKES(1100, B), ON(1199, A, PROXY_DELIVERED, 0), GETS(1200, A));
     FINDS_ON(3, "expired", ASKS(0, A), TAKES(1100, B), AT(1199, A, WORKER_ASLEEP), GETS(1200, A));
     FINDS_ON(3, "expired", ASKS(0, A), TAKES(1100, B), ON(1199, A, PROXY_DELIVERED, 0),
              ON(1199, A, PROXY_DELIVERED, 1), GETS(1200, A));
 }
 
-static void a_lease_on_a_quorum_can_begin_during_the_hold_before_it(void **state)
+TEST(a_lease_on_a_quorum_can_begin_during_the_hold_before_it)
 {
-    (void)state;
     FINDS_ON(3, "", TAKES(0, A), ASKS(2, B), REACHES(400, B, 0), FREES(900, A), REACHES(902, B, 1),
              GETS(903, B), TAKES(1500, C));
     FINDS_ON(3, "overlap", TAKES(0, A), ASKS(2, B), REACHES(400, B, 0), REACHES(800, B, 0),
@@ -208,25 +190,5 @@ static void a_lease_on_a_quorum_can_begin_during_the_hold_before_it(void **state
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_tolerance_is_fixed),
-        cmocka_unit_test(a_hold_ends_with_a_release_a_death_or_a_notice),
-        cmocka_unit_test(a_worker_that_exits_is_sure_to_hold_only_until_its_last_line),
-        cmocka_unit_test(a_lease_counts_from_the_first_request),
-        cmocka_unit_test(the_lease_of_a_waiter_counts_from_the_hold_before_it),
-        cmocka_unit_test(a_late_claim_counts_only_if_the_library_could_know),
-        cmocka_unit_test(a_hold_is_over_for_good_once_another_worker_has_acquired),
-        cmocka_unit_test(a_holder_is_not_stale_for_a_grant_that_it_cannot_know_of),
-        cmocka_unit_test(an_overlap_after_a_late_release_is_blamed_on_it),
-        cmocka_unit_test(lost_data_excuses_only_the_leases_before_it),
-        cmocka_unit_test(busy_and_error_must_not_be_confused),
-        cmocka_unit_test(the_last_worker_tells_starved_from_stuck),
-        cmocka_unit_test(old_fences_and_false_losses_are_noted),
-        cmocka_unit_test(a_quorum_is_excused_only_if_the_losses_free_a_majority),
-        cmocka_unit_test(a_server_that_may_have_refused_does_not_count_for_the_holder),
-        cmocka_unit_test(only_a_quorum_can_survive_a_restart_without_data),
-        cmocka_unit_test(a_late_minority_counts_only_if_the_library_waited_for_it),
-        cmocka_unit_test(a_lease_on_a_quorum_can_begin_during_the_hold_before_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

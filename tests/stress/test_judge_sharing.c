@@ -39,9 +39,8 @@ static void overtake(int waiter, int newcomer, int64_t served)
     shared_as(0, waiter, 0);
 }
 
-static void readers_overlap_between_writers(void **state)
+TEST(readers_overlap_between_writers)
 {
-    (void)state;
     clear(4, 1);
     hold(0, 1, 5, 20, 1);
     reads(1, 20, 100, 2);
@@ -53,9 +52,8 @@ static void readers_overlap_between_writers(void **state)
     assert_int_equal(paper.verdict.most_sharers, 3);
 }
 
-static void a_writer_beside_a_reader_is_found(void **state)
+TEST(a_writer_beside_a_reader_is_found)
 {
-    (void)state;
     clear(3, 1);
     reads(0, 20, 100, 1);
     reads(1, 30, 40, 1);
@@ -63,9 +61,8 @@ static void a_writer_beside_a_reader_is_found(void **state)
     assert_bad(FINDING_OVERLAP, 1);
 }
 
-static void each_reader_beside_a_writer_is_found(void **state)
+TEST(each_reader_beside_a_writer_is_found)
 {
-    (void)state;
     clear(3, 1);
     hold(0, 10, 20, 100, 1);
     reads(1, 30, 500, 2);
@@ -73,9 +70,8 @@ static void each_reader_beside_a_writer_is_found(void **state)
     assert_bad(FINDING_OVERLAP, 2);
 }
 
-static void an_expired_grant_conflicts_only_with_a_writer(void **state)
+TEST(an_expired_grant_conflicts_only_with_a_writer)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 100, 1);
     enter(1, 0, 30, 40, 0, 1);
@@ -85,9 +81,8 @@ static void an_expired_grant_conflicts_only_with_a_writer(void **state)
     assert_good();
 }
 
-static void a_seat_is_free_only_after_its_release(void **state)
+TEST(a_seat_is_free_only_after_its_release)
 {
-    (void)state;
     clear(4, 1);
     sits(0, 20, 100, 3, 0);
     sits(1, 30, 50, 3, 1);
@@ -97,9 +92,8 @@ static void a_seat_is_free_only_after_its_release(void **state)
     assert_bad(FINDING_SEAT_TWICE, 1);
 }
 
-static void seats_of_different_keys_do_not_conflict(void **state)
+TEST(seats_of_different_keys_do_not_conflict)
 {
-    (void)state;
     clear(2, 2);
     sits(0, 20, 100, 2, 0);
     enter(1, 1, 25, 30, EXPIRY, 7);
@@ -107,9 +101,8 @@ static void seats_of_different_keys_do_not_conflict(void **state)
     assert_good();
 }
 
-static void a_seat_outside_the_limit_is_found(void **state)
+TEST(a_seat_outside_the_limit_is_found)
 {
-    (void)state;
     static const int cases[][2] = {{3, 3}, {3, -1}, {0, 1}, {0, -1}, {DLOCK_SHARED, 0}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         clear(1, 1);
@@ -118,9 +111,8 @@ static void a_seat_outside_the_limit_is_found(void **state)
     }
 }
 
-static void more_holders_than_the_limit_are_found(void **state)
+TEST(more_holders_than_the_limit_are_found)
 {
-    (void)state;
     clear(3, 1);
     sits(0, 20, 100, 2, 0);
     sits(1, 21, 100, 2, 1);
@@ -129,9 +121,8 @@ static void more_holders_than_the_limit_are_found(void **state)
     assert_int_equal(judged()->found[FINDING_CROWDED], 1);
 }
 
-static void other_limits_count_only_if_they_were_granted_first(void **state)
+TEST(other_limits_count_only_if_they_were_granted_first)
 {
-    (void)state;
     for (int64_t entered = 25; entered <= 26; entered++) {
         clear(3, 1);
         reads(0, 20, 100, 1);
@@ -141,18 +132,16 @@ static void other_limits_count_only_if_they_were_granted_first(void **state)
     }
 }
 
-static void sharers_with_different_fences_are_found(void **state)
+TEST(sharers_with_different_fences_are_found)
 {
-    (void)state;
     clear(2, 1);
     reads(0, 20, 100, 1);
     reads(1, 99, 200, 2);
     assert_bad(FINDING_SPLIT_FENCE, 1);
 }
 
-static void only_a_sharer_may_repeat_the_fence_of_a_sharer(void **state)
+TEST(only_a_sharer_may_repeat_the_fence_of_a_sharer)
 {
-    (void)state;
     for (int first = 0; first <= 2; first += 2) {
         for (int second = 0; second <= 2; second += 2) {
             clear(2, 1);
@@ -163,9 +152,8 @@ static void only_a_sharer_may_repeat_the_fence_of_a_sharer(void **state)
     }
 }
 
-static void the_fence_of_a_sharer_falls_only_after_data_was_lost(void **state)
+TEST(the_fence_of_a_sharer_falls_only_after_data_was_lost)
 {
-    (void)state;
     clear(2, 1);
     reads(0, 20, 30, 2);
     reads(1, 90, 100, 1);
@@ -174,9 +162,8 @@ static void the_fence_of_a_sharer_falls_only_after_data_was_lost(void **state)
     assert_good();
 }
 
-static void a_seat_that_the_server_forgot_is_excused(void **state)
+TEST(a_seat_that_the_server_forgot_is_excused)
 {
-    (void)state;
     clear(2, 1);
     sits(0, 20, 100, 2, 0);
     write_fault(FAULT_FLUSHALL, -1, 30, 40);
@@ -185,9 +172,8 @@ static void a_seat_that_the_server_forgot_is_excused(void **state)
     assert_int_equal(paper.verdict.examples[FINDING_EXCUSED][0].excused, FINDING_SEAT_TWICE);
 }
 
-static void sharers_and_writers_do_not_overtake_each_other(void **state)
+TEST(sharers_and_writers_do_not_overtake_each_other)
 {
-    (void)state;
     overtake(0, 2, 80);
     assert_bad(FINDING_OVERTAKEN, 1);
     overtake(2, 0, 80);
@@ -198,9 +184,8 @@ static void sharers_and_writers_do_not_overtake_each_other(void **state)
     assert_good();
 }
 
-static void the_witness_knows_which_claims_conflict(void **state)
+TEST(the_witness_knows_which_claims_conflict)
 {
-    (void)state;
     static struct witness witness;
     static const int seats[] = {SEAT_ALONE, SEAT_READER, 0, PROCESSES_MAX - 1};
     static const char *const conflicts[] = {"xxxx", "x...", "x.x.", "x..x"};
@@ -213,9 +198,8 @@ static void the_witness_knows_which_claims_conflict(void **state)
     }
 }
 
-static void the_witness_knows_the_common_fence(void **state)
+TEST(the_witness_knows_the_common_fence)
 {
-    (void)state;
     static struct witness witness;
     uint64_t seen;
     assert_true(witness_fence_grows(&witness, 0, 5, SEAT_READER, &seen));
@@ -230,23 +214,5 @@ static void the_witness_knows_the_common_fence(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(readers_overlap_between_writers),
-        cmocka_unit_test(a_writer_beside_a_reader_is_found),
-        cmocka_unit_test(each_reader_beside_a_writer_is_found),
-        cmocka_unit_test(an_expired_grant_conflicts_only_with_a_writer),
-        cmocka_unit_test(a_seat_is_free_only_after_its_release),
-        cmocka_unit_test(seats_of_different_keys_do_not_conflict),
-        cmocka_unit_test(a_seat_outside_the_limit_is_found),
-        cmocka_unit_test(more_holders_than_the_limit_are_found),
-        cmocka_unit_test(other_limits_count_only_if_they_were_granted_first),
-        cmocka_unit_test(sharers_with_different_fences_are_found),
-        cmocka_unit_test(only_a_sharer_may_repeat_the_fence_of_a_sharer),
-        cmocka_unit_test(the_fence_of_a_sharer_falls_only_after_data_was_lost),
-        cmocka_unit_test(a_seat_that_the_server_forgot_is_excused),
-        cmocka_unit_test(sharers_and_writers_do_not_overtake_each_other),
-        cmocka_unit_test(the_witness_knows_which_claims_conflict),
-        cmocka_unit_test(the_witness_knows_the_common_fence),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -36,9 +36,8 @@ static long lease_width(const char *picture)
 }
 
 /* The run lasts a second, and is 1280 pixels wide. */
-static void test_a_lease_is_drawn_from_the_death_to_its_end(void **state)
+TEST(test_a_lease_is_drawn_from_the_death_to_its_end)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 300000, 1);
     write_note(0, NOTE_RENEWED, 0, 100000)->until = 500000;
@@ -47,9 +46,8 @@ static void test_a_lease_is_drawn_from_the_death_to_its_end(void **state)
     assert_non_null(strstr(draw(), ">remaining lease of a dead holder<"));
 }
 
-static void test_no_lease_remains_after_a_wait_a_release_or_its_end(void **state)
+TEST(test_no_lease_remains_after_a_wait_a_release_or_its_end)
 {
-    (void)state;
     clear(3, 1);
     write_note(0, NOTE_ASKED, 0, 10);
     kill_at(0, FAULT_KILL_WAITER, 100);
@@ -69,9 +67,8 @@ static void write_busy_run(void)
     }
 }
 
-static void test_a_long_run_shows_the_whole_lease_of_a_dead_holder(void **state)
+TEST(test_a_long_run_shows_the_whole_lease_of_a_dead_holder)
 {
-    (void)state;
     write_busy_run();
     enter(7, 1, 100000, 100010, 300000, 1);
     kill_at(7, FAULT_KILL_HOLDER, 100020);
@@ -80,17 +77,15 @@ static void test_a_long_run_shows_the_whole_lease_of_a_dead_holder(void **state)
     assert_int_equal(lease_width(picture), 1280 * 2 / 3);
 }
 
-static void test_a_long_run_shows_a_fault_of_one_process(void **state)
+TEST(test_a_long_run_shows_a_fault_of_one_process)
 {
-    (void)state;
     write_busy_run();
     write_fault(FAULT_PROXY_DELAY, 3, 100000, 110000);
     assert_non_null(strstr(draw(), "A fault: proxy-delay, at 0.100 s, process 3"));
 }
 
-static void test_a_kill_does_not_end_a_fault_of_the_proxy(void **state)
+TEST(test_a_kill_does_not_end_a_fault_of_the_proxy)
 {
-    (void)state;
     clear(2, 1);
     kill_at(0, FAULT_KILL_WAITER, 200000);
     write_fault(FAULT_PROXY_DELAY, 0, 100000, 600000);
@@ -108,9 +103,8 @@ static long frame_width(const char *picture)
     return strtol(strstr(frame, "width='") + strlen("width='"), NULL, 10);
 }
 
-static void test_a_short_overlap_within_a_long_hold_is_wide_enough_to_see(void **state)
+TEST(test_a_short_overlap_within_a_long_hold_is_wide_enough_to_see)
 {
-    (void)state;
     for (int64_t length = 1; length <= 10000; length *= 10) {
         clear(2, 1);
         enter(0, 0, 10, 20, 500000, 1);
@@ -129,9 +123,8 @@ static void write_lost_lock(void)
     hold(1, 8000, 9000, 9500, 2);
 }
 
-static void test_a_lost_lock_is_shown_with_its_lease_its_release_and_the_next_holder(void **state)
+TEST(test_a_lost_lock_is_shown_with_its_lease_its_release_and_the_next_holder)
 {
-    (void)state;
     write_lost_lock();
     const char *picture = draw();
     assert_non_null(strstr(picture, "The first violation: a lock was lost during its lease"));
@@ -142,9 +135,8 @@ static void test_a_lost_lock_is_shown_with_its_lease_its_release_and_the_next_ho
     assert_null(strstr(picture, "dead holder"));
 }
 
-static void test_a_holder_after_the_lost_lease_is_not_named(void **state)
+TEST(test_a_holder_after_the_lost_lease_is_not_named)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     leave(0, 0, 18000, 19000, DLOCK_LOST);
@@ -152,9 +144,8 @@ static void test_a_holder_after_the_lost_lease_is_not_named(void **state)
     assert_null(strstr(draw(), "acquired the lock during"));
 }
 
-static void test_two_holders_are_shown_rather_than_an_earlier_lost_lock(void **state)
+TEST(test_two_holders_are_shown_rather_than_an_earlier_lost_lock)
 {
-    (void)state;
     write_lost_lock();
     hold(2, 50000, 50010, 52000, 3);
     hold(3, 50000, 51000, 53000, 4);
@@ -162,9 +153,8 @@ static void test_two_holders_are_shown_rather_than_an_earlier_lost_lock(void **s
 }
 
 /* The release of process 0 returns OK long after its lease, so the judge counts an overlap. */
-static void test_an_overlap_of_two_valid_leases_is_preferred(void **state)
+TEST(test_an_overlap_of_two_valid_leases_is_preferred)
 {
-    (void)state;
     clear(4, 1);
     hold(0, 10, 20, 40000, 1);
     hold(1, 30000, 30010, 31000, 2);
@@ -184,9 +174,8 @@ static int count_in(const char *picture, const char *words)
     return count;
 }
 
-static void test_a_good_run_gets_one_small_panel(void **state)
+TEST(test_a_good_run_gets_one_small_panel)
 {
-    (void)state;
     write_busy_run();
     assert_non_null(strstr(draw(), ">The middle of the run, key 0<"));
 
@@ -198,9 +187,8 @@ static void test_a_good_run_gets_one_small_panel(void **state)
     assert_in_range(strtol(strstr(picture, "height='") + strlen("height='"), NULL, 10), 300, 600);
 }
 
-static void test_a_lease_that_is_relied_on_for_too_long_is_shown_with_both_ends(void **state)
+TEST(test_a_lease_that_is_relied_on_for_too_long_is_shown_with_both_ends)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     struct note *note = write_note(0, NOTE_OVERLONG, 0, 500);
@@ -225,9 +213,8 @@ static void share(int process, int64_t entered, int holders, int seat)
     leave(process, 0, 5000, 5005, DLOCK_OK);
 }
 
-static void test_sharers_do_not_look_like_holders_of_a_mutex(void **state)
+TEST(test_sharers_do_not_look_like_holders_of_a_mutex)
 {
-    (void)state;
     clear(4, 1);
     share(0, 1000, 2, 0);
     share(1, 1500, DLOCK_SHARED, -1);
@@ -241,9 +228,8 @@ static void test_sharers_do_not_look_like_holders_of_a_mutex(void **state)
     assert_non_null(strstr(picture, ">sharing<"));
 }
 
-static void test_a_fence_is_called_a_fence(void **state)
+TEST(test_a_fence_is_called_a_fence)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 77);
     struct note *note = write_note(0, NOTE_FENCED, 0, 500);
@@ -258,9 +244,8 @@ static void test_a_fence_is_called_a_fence(void **state)
     assert_non_null(strstr(draw(), ">fences 77 and 76<"));
 }
 
-static void test_complaints_are_shown_escaped_and_wrapped(void **state)
+TEST(test_complaints_are_shown_escaped_and_wrapped)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 6000, 1);
     keep_complaints();
@@ -277,22 +262,5 @@ static void test_complaints_are_shown_escaped_and_wrapped(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_lease_is_drawn_from_the_death_to_its_end),
-        cmocka_unit_test(test_no_lease_remains_after_a_wait_a_release_or_its_end),
-        cmocka_unit_test(test_a_long_run_shows_the_whole_lease_of_a_dead_holder),
-        cmocka_unit_test(test_a_long_run_shows_a_fault_of_one_process),
-        cmocka_unit_test(test_a_kill_does_not_end_a_fault_of_the_proxy),
-        cmocka_unit_test(test_a_short_overlap_within_a_long_hold_is_wide_enough_to_see),
-        cmocka_unit_test(test_a_lost_lock_is_shown_with_its_lease_its_release_and_the_next_holder),
-        cmocka_unit_test(test_a_holder_after_the_lost_lease_is_not_named),
-        cmocka_unit_test(test_two_holders_are_shown_rather_than_an_earlier_lost_lock),
-        cmocka_unit_test(test_an_overlap_of_two_valid_leases_is_preferred),
-        cmocka_unit_test(test_a_good_run_gets_one_small_panel),
-        cmocka_unit_test(test_a_lease_that_is_relied_on_for_too_long_is_shown_with_both_ends),
-        cmocka_unit_test(test_sharers_do_not_look_like_holders_of_a_mutex),
-        cmocka_unit_test(test_a_fence_is_called_a_fence),
-        cmocka_unit_test(test_complaints_are_shown_escaped_and_wrapped),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -23,9 +23,8 @@ static enum plan plan_at(int64_t now)
     return plan_timed(PLAN_KEPT, news_spread_until(&news, now));
 }
 
-static void test_a_failover_that_all_sentinels_learn_in_time_keeps_its_promise(void **state)
+TEST(test_a_failover_that_all_sentinels_learn_in_time_keeps_its_promise)
 {
-    (void)state;
     start_sentinels();
     sentinels_note_master(&sentinels, 0, "new", MS(1100));
     sentinels_note_master(&sentinels, 1, "new", MS(1200));
@@ -34,9 +33,8 @@ static void test_a_failover_that_all_sentinels_learn_in_time_keeps_its_promise(v
     assert_int_equal(plan_at(MS(3000)), PLAN_KEPT);
 }
 
-static void test_a_failover_is_slow_if_the_leader_does_not_tell_the_others(void **state)
+TEST(test_a_failover_is_slow_if_the_leader_does_not_tell_the_others)
 {
-    (void)state;
     start_sentinels();
     sentinels_note_master(&sentinels, 0, "new", MS(1100));
     assert_int_equal(plan_at(MS(1900)), PLAN_KEPT);
@@ -47,9 +45,8 @@ static void test_a_failover_is_slow_if_the_leader_does_not_tell_the_others(void 
     assert_int_equal(plan_at(MS(21000)), PLAN_SLOW);
 }
 
-static void test_a_sentinel_that_is_down_does_not_make_a_failover_slow(void **state)
+TEST(test_a_sentinel_that_is_down_does_not_make_a_failover_slow)
 {
-    (void)state;
     start_sentinels();
     sentinels_note_master(&sentinels, 2, NULL, 2);
     sentinels_note_master(&sentinels, 0, "new", MS(1100));
@@ -57,9 +54,8 @@ static void test_a_sentinel_that_is_down_does_not_make_a_failover_slow(void **st
     assert_int_equal(plan_at(MS(3000)), PLAN_KEPT);
 }
 
-static void test_a_far_leader_is_an_excuse_only_if_it_replies_late(void **state)
+TEST(test_a_far_leader_is_an_excuse_only_if_it_replies_late)
 {
-    (void)state;
     assert_int_equal(plan_reached(PLAN_KEPT, MS(99)), PLAN_KEPT);
     assert_int_equal(plan_reached(PLAN_KEPT, MS(100)), PLAN_UNWARNED);
     assert_int_equal(plan_reached(PLAN_LAGGED, MS(100)), PLAN_LAGGED);
@@ -67,11 +63,5 @@ static void test_a_far_leader_is_an_excuse_only_if_it_replies_late(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_failover_that_all_sentinels_learn_in_time_keeps_its_promise),
-        cmocka_unit_test(test_a_failover_is_slow_if_the_leader_does_not_tell_the_others),
-        cmocka_unit_test(test_a_sentinel_that_is_down_does_not_make_a_failover_slow),
-        cmocka_unit_test(test_a_far_leader_is_an_excuse_only_if_it_replies_late),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

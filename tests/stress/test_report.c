@@ -27,9 +27,8 @@ static void assert_reported(const char *words)
     }
 }
 
-static void test_a_rule_says_how_many_findings_were_excused(void **state)
+TEST(test_a_rule_says_how_many_findings_were_excused)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 6000, 1);
     hold(1, 4000, 5000, 7000, 2);
@@ -44,9 +43,8 @@ static void test_a_rule_says_how_many_findings_were_excused(void **state)
     assert_reported("message=\"1 violation; 1 finding excused, because");
 }
 
-static void test_every_skipped_case_says_why(void **state)
+TEST(test_every_skipped_case_says_why)
 {
-    (void)state;
     clear(1, 1);
     judged();
     paper.verdict.limits[0] = "to see a restart: it needs the right +info";
@@ -56,9 +54,8 @@ static void test_every_skipped_case_says_why(void **state)
     assert_null(strstr(junit(), "message=\"\""));
 }
 
-static void test_chosen_faults_that_did_not_happen_are_one_skipped_case(void **state)
+TEST(test_chosen_faults_that_did_not_happen_are_one_skipped_case)
 {
-    (void)state;
     clear(1, 1);
     write_fault(FAULT_PROXY_CUT, 0, 10, 20);
     judged();
@@ -72,10 +69,5 @@ static void test_chosen_faults_that_did_not_happen_are_one_skipped_case(void **s
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_rule_says_how_many_findings_were_excused),
-        cmocka_unit_test(test_every_skipped_case_says_why),
-        cmocka_unit_test(test_chosen_faults_that_did_not_happen_are_one_skipped_case),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -18,9 +18,8 @@ static uint64_t dead_waiters(int manner, int firm, int64_t asked, int fault)
     return judged()->exercised[SITUATION_DEAD_WAITER];
 }
 
-static void a_dead_waiter_counts_only_if_the_queue_has_passed_it(void **state)
+TEST(a_dead_waiter_counts_only_if_the_queue_has_passed_it)
 {
-    (void)state;
     assert_int_equal(dead_waiters(MANNER_QUEUE, 1, 40, FAULT_SCRIPT_FLUSH), 1);
     /* It only polled; it may have waited for another key; it may not have queued; the other was
      * ahead; the queue was deleted. */
@@ -44,18 +43,16 @@ static const struct verdict *rejected_at(int64_t at)
     return judged();
 }
 
-static void a_rejected_write_is_stale_only_after_the_lease(void **state)
+TEST(a_rejected_write_is_stale_only_after_the_lease)
 {
-    (void)state;
     assert_int_equal(rejected_at(EXPIRY + 100)->exercised[SITUATION_STALE_WRITE], 1);
     assert_int_equal(paper.verdict.exercised[SITUATION_OVERSTAY], 1);
     assert_int_equal(rejected_at(100)->exercised[SITUATION_STALE_WRITE], 0);
     assert_int_equal(paper.verdict.exercised[SITUATION_OVERSTAY], 0);
 }
 
-static void only_acquisitions_within_a_fault_count_as_during_faults(void **state)
+TEST(only_acquisitions_within_a_fault_count_as_during_faults)
 {
-    (void)state;
     clear(1, 1);
     write_fault(FAULT_PROXY_DELAY, -1, 150, 250);
     for (int64_t i = 1; i <= 3; i++) {
@@ -64,7 +61,7 @@ static void only_acquisitions_within_a_fault_count_as_during_faults(void **state
     assert_int_equal(judged()->during_faults, 1);
 }
 
-static void the_report_says_what_was_not_exercised_and_has_no_zero_rows(void **state)
+TEST(the_report_says_what_was_not_exercised_and_has_no_zero_rows)
 {
     static const char expected[] =
         "verdict: good: 1 acquisitions, no violation\n\n"
@@ -82,7 +79,6 @@ static void the_report_says_what_was_not_exercised_and_has_no_zero_rows(void **s
         "locks\n";
     char *text = NULL;
     size_t length = 0;
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 30, 1);
     write_fault(FAULT_PROXY_CUT, -1, 100, 200);
@@ -109,17 +105,15 @@ static uint64_t planned_failovers(bool contested, enum plan plan)
     return judged()->exercised[SITUATION_PLANNED];
 }
 
-static void a_failover_counts_only_if_it_must_keep_a_contested_lock(void **state)
+TEST(a_failover_counts_only_if_it_must_keep_a_contested_lock)
 {
-    (void)state;
     assert_int_equal(planned_failovers(true, PLAN_KEPT), 1);
     assert_int_equal(planned_failovers(false, PLAN_KEPT), 0);
     assert_int_equal(planned_failovers(true, PLAN_SLOW), 0);
 }
 
-static void a_straggler_counts_only_in_a_failover_that_excuses_nothing(void **state)
+TEST(a_straggler_counts_only_in_a_failover_that_excuses_nothing)
 {
-    (void)state;
     clear(2, 1);
     paper.history.traits = TRAIT_FAILOVERS | TRAIT_STRAGGLERS;
     struct fault_note *note = write_fault(FAULT_FAILOVER, -1, 100, 200);
@@ -150,9 +144,8 @@ static void hold_with_note(int kind)
     leave(0, 0, 60, 70, DLOCK_OK);
 }
 
-static void a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it(void **state)
+TEST(a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it)
 {
-    (void)state;
     hold_with_note(NOTE_UNCONFIRMED);
     assert_bad(FINDING_UNCONFIRMED, 1);
 
@@ -163,9 +156,8 @@ static void a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it(voi
     assert_good();
 }
 
-static void a_stale_extend_is_a_violation_only_for_a_wrong_owner(void **state)
+TEST(a_stale_extend_is_a_violation_only_for_a_wrong_owner)
 {
-    (void)state;
     hold_with_note(NOTE_STALE_EXTEND);
     assert_good();
     assert_int_equal(paper.verdict.exercised[SITUATION_STALE_EXTEND], 1);
@@ -196,17 +188,15 @@ static uint64_t lower_limits(int second_limit, int64_t third_queued)
     return judged()->exercised[SITUATION_LOWER_LIMIT];
 }
 
-static void two_limits_count_only_if_they_were_queued_together(void **state)
+TEST(two_limits_count_only_if_they_were_queued_together)
 {
-    (void)state;
     assert_int_equal(lower_limits(2, 40), 1);
     assert_int_equal(lower_limits(3, 40), 0);
     assert_int_equal(lower_limits(2, 55), 0);
 }
 
-static void an_invalid_reply_is_a_violation_only_on_private_servers(void **state)
+TEST(an_invalid_reply_is_a_violation_only_on_private_servers)
 {
-    (void)state;
     clear(1, 1);
     hold(0, 10, 20, 30, 1);
     write_note(0, NOTE_ASKED, 0, 100);
@@ -225,9 +215,8 @@ static void enter_without_fence(int64_t until)
     leave(1, 0, 210, 2 * EXPIRY, DLOCK_LOST);
 }
 
-static void only_a_lock_that_is_lost_already_may_lack_its_fence(void **state)
+TEST(only_a_lock_that_is_lost_already_may_lack_its_fence)
 {
-    (void)state;
     enter_without_fence(0);
     assert_good();
 
@@ -246,9 +235,8 @@ static struct note *hold_with_no_fence(int process, int64_t entered, int64_t lea
     return note;
 }
 
-static void a_hold_with_no_fence_needs_no_fence_but_hides_no_violation(void **state)
+TEST(a_hold_with_no_fence_needs_no_fence_but_hides_no_violation)
 {
-    (void)state;
     clear(3, 1);
     hold(0, 10, 20, 30, 7);
     hold_with_no_fence(1, 100, 200);
@@ -263,9 +251,8 @@ static void a_hold_with_no_fence_needs_no_fence_but_hides_no_violation(void **st
     assert_bad(FINDING_OVERLAP, 1);
 }
 
-static void a_sharer_with_no_fence_need_not_have_the_common_fence(void **state)
+TEST(a_sharer_with_no_fence_need_not_have_the_common_fence)
 {
-    (void)state;
     clear(2, 1);
     take_seat(0, 3, 10, 20);
     struct note *second = hold_with_no_fence(1, 50, 60);
@@ -293,9 +280,8 @@ static void degrade(void)
     write_note(1, NOTE_REFUSED, 0, DEGRADED_AT + 10)->code = DLOCK_UNREACHABLE;
 }
 
-static void a_degraded_hold_is_a_violation_only_on_private_servers(void **state)
+TEST(a_degraded_hold_is_a_violation_only_on_private_servers)
 {
-    (void)state;
     degrade();
     assert_bad(FINDING_DEGRADED, 1);
     assert_int_equal(paper.verdict.examples[FINDING_DEGRADED][0].process, 1);
@@ -312,9 +298,8 @@ static uint64_t degraded_with_fault(int fault, int process, int64_t ended_at)
     return judged()->found[FINDING_DEGRADED];
 }
 
-static void only_a_recent_fault_that_hit_the_process_explains_a_degraded_hold(void **state)
+TEST(only_a_recent_fault_that_hit_the_process_explains_a_degraded_hold)
 {
-    (void)state;
     degrade();
     const int64_t settled = DEGRADED_AT - judge_settle_us(&paper.history);
 
@@ -330,22 +315,5 @@ static void only_a_recent_fault_that_hit_the_process_explains_a_degraded_hold(vo
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_dead_waiter_counts_only_if_the_queue_has_passed_it),
-        cmocka_unit_test(a_rejected_write_is_stale_only_after_the_lease),
-        cmocka_unit_test(a_failover_counts_only_if_it_must_keep_a_contested_lock),
-        cmocka_unit_test(a_straggler_counts_only_in_a_failover_that_excuses_nothing),
-        cmocka_unit_test(a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it),
-        cmocka_unit_test(a_stale_extend_is_a_violation_only_for_a_wrong_owner),
-        cmocka_unit_test(two_limits_count_only_if_they_were_queued_together),
-        cmocka_unit_test(an_invalid_reply_is_a_violation_only_on_private_servers),
-        cmocka_unit_test(only_a_lock_that_is_lost_already_may_lack_its_fence),
-        cmocka_unit_test(a_hold_with_no_fence_needs_no_fence_but_hides_no_violation),
-        cmocka_unit_test(a_sharer_with_no_fence_need_not_have_the_common_fence),
-        cmocka_unit_test(a_degraded_hold_is_a_violation_only_on_private_servers),
-        cmocka_unit_test(only_a_recent_fault_that_hit_the_process_explains_a_degraded_hold),
-        cmocka_unit_test(only_acquisitions_within_a_fault_count_as_during_faults),
-        cmocka_unit_test(the_report_says_what_was_not_exercised_and_has_no_zero_rows),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -21,12 +21,11 @@ static char *written(void (*writes)(FILE *out, const struct verdict *verdict))
     return text;
 }
 
-static void test_the_table_begins_with_the_verdict(void **state)
+TEST(test_the_table_begins_with_the_verdict)
 {
     static const char *const lines[] = {
         "verdict: good: 2 acquisitions, no violation\n", "verdict: BAD: 1 violation\n",
         "verdict: none: nothing was acquired, so nothing is proven\n"};
-    (void)state;
     for (int i = 0; i < 3; i++) {
         clear(2, 1);
         if (i < 2) {
@@ -41,7 +40,7 @@ static void test_the_table_begins_with_the_verdict(void **state)
     }
 }
 
-static void test_the_json_is_one_and_has_its_names(void **state)
+TEST(test_the_json_is_one_and_has_its_names)
 {
     static const char *const names[] = {
         "\"acquisitions\": 2,",
@@ -53,7 +52,6 @@ static void test_the_json_is_one_and_has_its_names(void **state)
         "\"flushall\": 0",
         "{\"kind\": \"overlaps\", \"key\": 0, \"process\": 0, \"other\": 1, \"from_us\": 29, "};
     int depth = 0;
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 30, 1);
     hold(1, 10, 29, 40, 2);
@@ -74,9 +72,8 @@ static void test_the_json_is_one_and_has_its_names(void **state)
     free(text);
 }
 
-static void test_the_examples_are_the_earliest(void **state)
+TEST(test_the_examples_are_the_earliest)
 {
-    (void)state;
     clear(2, 1);
     judged();
     for (int i = 0; i < 5 * VERDICT_EXAMPLES; i++) {
@@ -114,9 +111,8 @@ static void assert_written(void (*writes)(FILE *out, const struct verdict *verdi
     free(text);
 }
 
-static void test_a_change_is_named_with_the_findings_that_it_explains(void **state)
+TEST(test_a_change_is_named_with_the_findings_that_it_explains)
 {
-    (void)state;
     overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER);
     write_change(2, CHANGE_LOSSY_RESTART, FAULT_LOSE_SERVER, 50000, 60000);
     assert_good();
@@ -133,9 +129,8 @@ static void test_a_change_is_named_with_the_findings_that_it_explains(void **sta
     assert_int_equal(paper.verdict.failovers[PLAN_NONE], 1);
 }
 
-static void test_a_change_that_dlock_must_survive_excuses_nothing(void **state)
+TEST(test_a_change_that_dlock_must_survive_excuses_nothing)
 {
-    (void)state;
     overlap_after(CHANGE_PLANNED, FAULT_FAILOVER)->plan = PLAN_KEPT;
     assert_bad(FINDING_OVERLAP, 1);
     assert_written(verdict_print, "excuses nothing: dlock promises");
@@ -152,9 +147,8 @@ static void test_a_change_that_dlock_must_survive_excuses_nothing(void **state)
     assert_bad(FINDING_OVERLAP, 1);
 }
 
-static void test_a_change_excuses_nothing_on_another_master(void **state)
+TEST(test_a_change_excuses_nothing_on_another_master)
 {
-    (void)state;
     overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER)->spared = 1 << 1;
     assert_good();
     overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER)->spared = 1 << 0;
@@ -169,9 +163,8 @@ static void assert_not_written(void (*writes)(FILE *out, const struct verdict *v
     free(text);
 }
 
-static void test_a_planned_failover_warns_of_leases_that_are_shorter_than_its_pause(void **state)
+TEST(test_a_planned_failover_warns_of_leases_that_are_shorter_than_its_pause)
 {
-    (void)state;
     for (int observed = 0; observed < 2; observed++) {
         struct fault_note *note = overlap_after(CHANGE_PLANNED, FAULT_FAILOVER);
         note->plan = PLAN_KEPT;
@@ -197,9 +190,8 @@ static void acquire_at(int64_t first, int64_t second, int64_t third)
     }
 }
 
-static void test_a_long_time_without_acquisitions_is_reported(void **state)
+TEST(test_a_long_time_without_acquisitions_is_reported)
 {
-    (void)state;
     acquire_at(1, 9, 39);
     write_fault(FAULT_FAILOVER, -1, 7000000, 39000000);
     paper.history.stall_state = "the master did not reply";
@@ -211,9 +203,8 @@ static void test_a_long_time_without_acquisitions_is_reported(void **state)
     assert_written(verdict_json, "\"longest_stall_us\": 30000000,");
 }
 
-static void test_a_stall_at_either_end_of_the_run_is_reported(void **state)
+TEST(test_a_stall_at_either_end_of_the_run_is_reported)
 {
-    (void)state;
     acquire_at(1, 2, 9);
     assert_good();
     assert_written(verdict_print, "nothing was acquired from 9.0 s to 40.0 s\n");
@@ -222,9 +213,8 @@ static void test_a_stall_at_either_end_of_the_run_is_reported(void **state)
     assert_written(verdict_print, "nothing was acquired from 0.0 s to 25.0 s\n");
 }
 
-static void test_a_pause_that_a_failover_or_a_lease_explains_is_no_stall(void **state)
+TEST(test_a_pause_that_a_failover_or_a_lease_explains_is_no_stall)
 {
-    (void)state;
     acquire_at(10, 20, 30);
     assert_good();
     assert_not_written(verdict_print, "nothing was acquired");
@@ -273,9 +263,8 @@ static char *drawn(void)
     return drawn_with(judged());
 }
 
-static void test_the_picture_shows_the_whole_of_a_short_run(void **state)
+TEST(test_the_picture_shows_the_whole_of_a_short_run)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 30, 1);
     hold(1, 10, 30, 40, 2);
@@ -289,9 +278,8 @@ static void test_the_picture_shows_the_whole_of_a_short_run(void **state)
     free(text);
 }
 
-static void test_the_picture_is_a_close_up_of_the_first_violation(void **state)
+TEST(test_the_picture_is_a_close_up_of_the_first_violation)
 {
-    (void)state;
     clear(4, 2);
     enter(0, 0, 10, 20, 100, 1);   /* an earlier overstay, which is harmless */
     leave(0, 0, 5000, 5005, DLOCK_LOST);
@@ -321,9 +309,8 @@ static void test_the_picture_is_a_close_up_of_the_first_violation(void **state)
 }
 
 /* The finding names one process, and the other one explains it. */
-static void test_the_close_up_of_a_lost_lock_shows_who_else_held_it(void **state)
+TEST(test_the_close_up_of_a_lost_lock_shows_who_else_held_it)
 {
-    (void)state;
     clear(3, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     leave(0, 0, 1000, 1005, DLOCK_LOST);
@@ -335,9 +322,8 @@ static void test_the_close_up_of_a_lost_lock_shows_who_else_held_it(void **state
     free(text);
 }
 
-static void test_the_picture_names_each_change(void **state)
+TEST(test_the_picture_names_each_change)
 {
-    (void)state;
     for (int bad = 0; bad < 2; bad++) {
         overlap_after(CHANGE_PLANNED, FAULT_FAILOVER)->plan = bad ? PLAN_KEPT : PLAN_SLOW;
         write_change(2, CHANGE_RESTART, FAULT_RESTART_SERVER, 500000, 600000);
@@ -370,12 +356,11 @@ static char *shade_of_a_stop(int64_t until, int64_t killed_at)
     return shade;
 }
 
-static void test_a_stopped_process_is_stopped_until_it_is_killed(void **state)
+TEST(test_a_stopped_process_is_stopped_until_it_is_killed)
 {
     char *killed = shade_of_a_stop(200000, 150000);
     char *to_150 = shade_of_a_stop(150000, 60000);
     char *to_200 = shade_of_a_stop(200000, 60000);
-    (void)state;
     assert_string_equal(killed, to_150);
     assert_string_not_equal(killed, to_200);
     free(killed);
@@ -397,9 +382,8 @@ static void write_long_run(bool bad)
     paper.history.ended = at;
 }
 
-static void test_the_picture_shows_what_matters_of_a_long_run(void **state)
+TEST(test_the_picture_shows_what_matters_of_a_long_run)
 {
-    (void)state;
     for (int bad = 0; bad < 2; bad++) {
         write_long_run(bad != 0);
         char *text = drawn();
@@ -424,10 +408,9 @@ static void assert_marked(const char *title, const char *text)
     free(picture);
 }
 
-static void test_the_picture_says_what_a_loss_of_data_excuses(void **state)
+TEST(test_the_picture_says_what_a_loss_of_data_excuses)
 {
     static const char title[] = "Not a violation (the server lost a lock)";
-    (void)state;
     clear(3, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     leave(0, 0, 1000, 1005, DLOCK_LOST);
@@ -437,9 +420,8 @@ static void test_the_picture_says_what_a_loss_of_data_excuses(void **state)
     assert_marked(title, finding_means(FINDING_OVERLAP));
 }
 
-static void test_the_picture_shows_a_lock_that_was_free_for_too_long(void **state)
+TEST(test_the_picture_shows_a_lock_that_was_free_for_too_long)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 30, 1);
     judged();
@@ -451,9 +433,8 @@ static void test_the_picture_shows_a_lock_that_was_free_for_too_long(void **stat
     free(text);
 }
 
-static void test_nothing_makes_a_picture_and_a_path_to_nowhere_makes_none(void **state)
+TEST(test_nothing_makes_a_picture_and_a_path_to_nowhere_makes_none)
 {
-    (void)state;
     clear(2, 1);
     free(drawn());
     assert_false(picture_write("/nowhere/at/all.svg", &paper.history, judged()));
@@ -461,26 +442,5 @@ static void test_nothing_makes_a_picture_and_a_path_to_nowhere_makes_none(void *
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_table_begins_with_the_verdict),
-        cmocka_unit_test(test_the_json_is_one_and_has_its_names),
-        cmocka_unit_test(test_the_examples_are_the_earliest),
-        cmocka_unit_test(test_a_change_is_named_with_the_findings_that_it_explains),
-        cmocka_unit_test(test_a_change_that_dlock_must_survive_excuses_nothing),
-        cmocka_unit_test(test_a_change_excuses_nothing_on_another_master),
-        cmocka_unit_test(test_a_planned_failover_warns_of_leases_that_are_shorter_than_its_pause),
-        cmocka_unit_test(test_a_long_time_without_acquisitions_is_reported),
-        cmocka_unit_test(test_a_stall_at_either_end_of_the_run_is_reported),
-        cmocka_unit_test(test_a_pause_that_a_failover_or_a_lease_explains_is_no_stall),
-        cmocka_unit_test(test_the_picture_shows_the_whole_of_a_short_run),
-        cmocka_unit_test(test_the_picture_is_a_close_up_of_the_first_violation),
-        cmocka_unit_test(test_the_close_up_of_a_lost_lock_shows_who_else_held_it),
-        cmocka_unit_test(test_the_picture_names_each_change),
-        cmocka_unit_test(test_a_stopped_process_is_stopped_until_it_is_killed),
-        cmocka_unit_test(test_the_picture_shows_what_matters_of_a_long_run),
-        cmocka_unit_test(test_the_picture_says_what_a_loss_of_data_excuses),
-        cmocka_unit_test(test_the_picture_shows_a_lock_that_was_free_for_too_long),
-        cmocka_unit_test(test_nothing_makes_a_picture_and_a_path_to_nowhere_makes_none),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

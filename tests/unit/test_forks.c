@@ -131,6 +131,8 @@ static int teardown(void **state)
     return 0;
 }
 
+#define FORKS setup, teardown
+
 static void await_lookup(void)
 {
     while (entered == 0) {
@@ -185,9 +187,8 @@ static void let_lookup_end(void)
     }
 }
 
-static void a_fork_waits_for_a_lookup_and_for_its_thread_to_exit(void **state)
+TEST(a_fork_waits_for_a_lookup_and_for_its_thread_to_exit, FORKS)
 {
-    (void)state;
     hangs_until = clock_ms + QUICK_MS;
     begin_lookup();
     await_lookup();
@@ -212,10 +213,9 @@ static void let_blocking_lookup_end(void)
 }
 
 /* The renewal thread makes such a lookup if it cannot start another thread. */
-static void a_fork_waits_for_a_blocking_lookup(void **state)
+TEST(a_fork_waits_for_a_blocking_lookup, FORKS)
 {
     pthread_t renewer;
-    (void)state;
     hangs_until = clock_ms + QUICK_MS;
     assert_int_equal(pthread_create(&renewer, NULL, resolve_name, NULL), 0);
     assert_int_equal(pthread_detach(renewer), 0);
@@ -225,9 +225,8 @@ static void a_fork_waits_for_a_blocking_lookup(void **state)
     assert_int_equal(fork_ms(finds_resolver_free), QUICK_MS + EXIT_MS);
 }
 
-static void a_lookup_that_hangs_delays_only_one_fork(void **state)
+TEST(a_lookup_that_hangs_delays_only_one_fork, FORKS)
 {
-    (void)state;
     hangs_until = clock_ms + AGES;
     begin_lookup();
     await_lookup();
@@ -250,9 +249,8 @@ static void note_cancel_state(void)
     (void)pthread_setcancelstate(cancel_state_in_nap, NULL);
 }
 
-static void a_fork_that_waits_keeps_errno_and_cannot_be_cancelled(void **state)
+TEST(a_fork_that_waits_keeps_errno_and_cannot_be_cancelled, FORKS)
 {
-    (void)state;
     resolve("db.test");
     in_fork = note_errno;
     in_nap = note_cancel_state;
@@ -274,9 +272,8 @@ static void fork_here(void)
 }
 
 /* As a signal handler may. The child returns into the lookup. */
-static void a_thread_may_fork_during_its_own_lookup(void **state)
+TEST(a_thread_may_fork_during_its_own_lookup, FORKS)
 {
-    (void)state;
     const long long began = clock_ms;
     in_lookup = fork_here;
     resolve("db.test");
@@ -298,9 +295,8 @@ static void begin_lookup_and_let_it_run(void)
     }
 }
 
-static void even_the_first_lookup_waits_for_a_fork(void **state)
+TEST(even_the_first_lookup_waits_for_a_fork, FORKS)
 {
-    (void)state;
     hangs_until = clock_ms + AGES;
     in_fork = begin_lookup_and_let_it_run;
     assert_int_equal(fork_ms(finds_resolver_free), 0);
@@ -314,9 +310,8 @@ static void resolve_name_here(void)
 }
 
 /* Another library's fork handler may wait for a thread that is in dlock. */
-static void a_lookup_does_not_wait_for_a_fork_for_ever(void **state)
+TEST(a_lookup_does_not_wait_for_a_fork_for_ever, FORKS)
 {
-    (void)state;
     in_fork = resolve_name_here;
     assert_int_equal(fork_ms(does_nothing), PATIENCE_MS);
     assert_int_equal(entered, 1);
@@ -327,27 +322,14 @@ static void resolve_address_here(void)
     resolve("127.0.0.1");
 }
 
-static void a_numeric_address_and_a_fork_ignore_each_other(void **state)
+TEST(a_numeric_address_and_a_fork_ignore_each_other, FORKS)
 {
-    (void)state;
     resolve("127.0.0.1");
     in_fork = resolve_address_here;
     assert_int_equal(fork_ms(does_nothing), 0);
 }
 
-#define FORKS(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        FORKS(even_the_first_lookup_waits_for_a_fork),
-        FORKS(a_fork_waits_for_a_lookup_and_for_its_thread_to_exit),
-        FORKS(a_fork_waits_for_a_blocking_lookup),
-        FORKS(a_lookup_that_hangs_delays_only_one_fork),
-        FORKS(a_fork_that_waits_keeps_errno_and_cannot_be_cancelled),
-        FORKS(a_thread_may_fork_during_its_own_lookup),
-        FORKS(a_lookup_does_not_wait_for_a_fork_for_ever),
-        FORKS(a_numeric_address_and_a_fork_ignore_each_other),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -61,9 +61,8 @@ static unsigned slot(const char *key, size_t length)
     return crc16(key + from, to - from) & 16383u;
 }
 
-static void the_model_is_the_specifications(void **state)
+TEST(the_model_is_the_specifications)
 {
-    (void)state;
     assert_int_equal(crc16("123456789", 9), 0x31c3);
     assert_int_equal(slot("{user1000}.following", 20), slot("{user1000}.followers", 20));
     assert_int_equal(slot("foo{bar}{zap}", 13), slot("bar", 3));
@@ -99,10 +98,9 @@ static const tag_case tag_cases[] = {
     {BYTES("{}\0{a}"), false},  {BYTES("{\r\n}"), true},     {BYTES("%s{%n}"), true},
 };
 
-static void a_tag_is_what_the_specification_calls_one(void **state)
+TEST(a_tag_is_what_the_specification_calls_one)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(tag_cases); i++) {
         size_t from = 0;
         size_t to = 0;
@@ -148,9 +146,8 @@ static void check_tag(const char *key, size_t length)
     assert_int_equal(dlocki_key_has_tag(key, length), find_tag(key, length, &from, &to));
 }
 
-static void every_arrangement_of_braces_is_judged_as_the_specification_does(void **state)
+TEST(every_arrangement_of_braces_is_judged_as_the_specification_does)
 {
-    (void)state;
     assert_int_equal(each_text("{}a\0", 4, 7, check_tag), 4 + 16 + 64 + 256 + 1024 + 4096 + 16384);
 }
 
@@ -214,10 +211,9 @@ static const shape shapes[] = {
     {BYTES("\"'\\"), BYTES("{\"'\\}:fence"), BYTES("{\"'\\}:queue")},
 };
 
-static void a_helper_key_has_the_promised_shape(void **state)
+TEST(a_helper_key_has_the_promised_shape)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(shapes); i++) {
         const shape *is = &shapes[i];
         name helper;
@@ -244,9 +240,8 @@ static void check_slot(const char *key, size_t length)
     assert_int_equal(slot(helper.bytes, helper.length), slot(key, length));
 }
 
-static void a_helper_key_lies_in_the_slot_of_its_lock(void **state)
+TEST(a_helper_key_lies_in_the_slot_of_its_lock)
 {
-    (void)state;
     each_text("{}a:", 4, 6, check_slot);
     check_slot("orders:42", 9);
     check_slot("{user1}:x", 9);
@@ -315,12 +310,11 @@ static size_t note_all(void)
     return total;
 }
 
-static void no_two_keys_share_a_helper_key(void **state)
+TEST(no_two_keys_share_a_helper_key)
 {
     const size_t room = 2 * 11110 + 8;
     size_t *order = (size_t *)calloc(room, sizeof *order);
     size_t i;
-    (void)state;
     helpers = (name *)calloc(room, sizeof *helpers);
     keys = (name *)calloc(room, sizeof *keys);
     assert_true(order != NULL && helpers != NULL && keys != NULL);
@@ -348,13 +342,12 @@ static void no_two_keys_share_a_helper_key(void **state)
 /* --------------------------------------------------------------------------------------- bounds */
 
 /* A key has a length and no end: the byte behind it may not be read. */
-static void a_key_is_read_up_to_its_length_only(void **state)
+TEST(a_key_is_read_up_to_its_length_only)
 {
     static const char *const texts[] = {"{", "{a", "}{", "abc", "{}", "{a}", "x{}{"};
     char *room =
         (char *)mmap(NULL, 8192, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     size_t i;
-    (void)state;
     assert_true(room != MAP_FAILED);
     assert_int_equal(mprotect(room + 4096, 4096, PROT_NONE), 0);
     for (i = 0; i < COUNT(texts); i++) {
@@ -379,11 +372,10 @@ static void a_key_is_read_up_to_its_length_only(void **state)
     assert_int_equal(munmap(room, 8192), 0);
 }
 
-static void the_longest_key_has_helpers_too(void **state)
+TEST(the_longest_key_has_helpers_too)
 {
     char key[DLOCK_KEY_MAX];
     name helper;
-    (void)state;
     memset(key, '{', sizeof key);
     helper_of(key, sizeof key, "fence", &helper);
     assert_int_equal(helper.length, sizeof key + 8);
@@ -396,16 +388,6 @@ static void the_longest_key_has_helpers_too(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_model_is_the_specifications),
-        cmocka_unit_test(a_tag_is_what_the_specification_calls_one),
-        cmocka_unit_test(every_arrangement_of_braces_is_judged_as_the_specification_does),
-        cmocka_unit_test(a_helper_key_has_the_promised_shape),
-        cmocka_unit_test(a_helper_key_lies_in_the_slot_of_its_lock),
-        cmocka_unit_test(no_two_keys_share_a_helper_key),
-        cmocka_unit_test(a_key_is_read_up_to_its_length_only),
-        cmocka_unit_test(the_longest_key_has_helpers_too),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

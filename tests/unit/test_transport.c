@@ -47,12 +47,11 @@ static int option(int fd, int level, int name)
     return value;
 }
 
-static void a_socket_does_not_block_is_not_inherited_and_does_not_dawdle(void **state)
+TEST(a_socket_does_not_block_is_not_inherited_and_does_not_dawdle)
 {
     dlocki_address address;
     int listener = bound(&address, 1);
     int fd = dlocki_system.connect(NULL, &address);
-    (void)state;
     assert_true(fd >= 0);
     assert_true((fcntl(fd, F_GETFL) & O_NONBLOCK) != 0);
     assert_true((fcntl(fd, F_GETFD) & FD_CLOEXEC) != 0);
@@ -78,11 +77,10 @@ static int connected(int *server)
     return fd;
 }
 
-static void a_host_that_vanished_is_noticed_within_eleven_seconds(void **state)
+TEST(a_host_that_vanished_is_noticed_within_eleven_seconds)
 {
     int server;
     int fd = connected(&server);
-    (void)state;
     assert_true(option(fd, SOL_SOCKET, SO_KEEPALIVE) != 0);
     assert_int_equal(option(fd, IPPROTO_TCP, TCP_KEEPIDLE), 5);
     assert_int_equal(option(fd, IPPROTO_TCP, TCP_KEEPINTVL), 2);
@@ -92,11 +90,10 @@ static void a_host_that_vanished_is_noticed_within_eleven_seconds(void **state)
 }
 
 /* Of 1280 bytes, which every IPv6 network passes, 60 are for addresses and ports. */
-static void what_travels_fits_through_every_network_both_ways(void **state)
+TEST(what_travels_fits_through_every_network_both_ways)
 {
     int server;
     int fd = connected(&server);
-    (void)state;
     assert_in_range(option(fd, IPPROTO_TCP, TCP_MAXSEG), 1000, 1220);
     assert_in_range(option(server, IPPROTO_TCP, TCP_MAXSEG), 1000, 1220);
     dlocki_system.close(NULL, fd);
@@ -134,9 +131,8 @@ static size_t drain(int fd, int *end)
 }
 
 /* What a close leaves to the kernel arrives: that is what aborting is there to prevent. */
-static void what_is_under_way_arrives_after_a_close_and_not_after_an_abort(void **state)
+TEST(what_is_under_way_arrives_after_a_close_and_not_after_an_abort)
 {
-    (void)state;
     for (int aborts = 0; aborts < 2; aborts++) {
         int server;
         int fd = connected(&server);
@@ -159,14 +155,13 @@ static void what_is_under_way_arrives_after_a_close_and_not_after_an_abort(void 
 }
 
 /* A close resets nothing while somebody else has the socket open. */
-static void an_abort_ends_what_a_forked_child_has_open(void **state)
+TEST(an_abort_ends_what_a_forked_child_has_open)
 {
     int server;
     int fd = connected(&server);
     int hold[2];
     int end;
     pid_t child;
-    (void)state;
     assert_int_equal(pipe(hold), 0);
     (void)fill(fd);
     child = fork();
@@ -189,12 +184,11 @@ static void an_abort_ends_what_a_forked_child_has_open(void **state)
     (void)close(server);
 }
 
-static void a_connection_that_was_refused_is_not_one(void **state)
+TEST(a_connection_that_was_refused_is_not_one)
 {
     dlocki_address address;
     int silent = bound(&address, 0);
     int fd = dlocki_system.connect(NULL, &address);
-    (void)state;
     if (fd >= 0) {   /* the kernel may tell at once, or in a moment */
         struct pollfd one = {fd, POLLOUT, 0};
         assert_int_equal(poll(&one, 1, 10000), 1);
@@ -207,14 +201,13 @@ static void a_connection_that_was_refused_is_not_one(void **state)
 }
 
 /* What the engine has to wait for by itself: the kernel does not. */
-static void a_unix_socket_with_a_full_backlog_says_so_at_once(void **state)
+TEST(a_unix_socket_with_a_full_backlog_says_so_at_once)
 {
     struct sockaddr_un at;
     dlocki_address address;
     int fds[8];
     int count = 0;
     int listener = socket(AF_UNIX, SOCK_STREAM, 0);
-    (void)state;
     memset(&at, 0, sizeof at);
     memset(&address, 0, sizeof address);
     at.sun_family = AF_UNIX;
@@ -235,11 +228,10 @@ static void a_unix_socket_with_a_full_backlog_says_so_at_once(void **state)
     (void)close(listener);
 }
 
-static void a_connection_that_ended_is_an_error_and_no_signal(void **state)
+TEST(a_connection_that_ended_is_an_error_and_no_signal)
 {
     int pair[2];
     char byte;
-    (void)state;
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, pair), 0);
     assert_int_equal(dlocki_system.receive(NULL, pair[0], &byte, 1), -EAGAIN);
     (void)close(pair[1]);
@@ -255,11 +247,10 @@ static bool shows(int set)
     return poll(&one, 1, 0) == 1;
 }
 
-static void a_set_shows_what_is_watched_and_only_that(void **state)
+TEST(a_set_shows_what_is_watched_and_only_that)
 {
     int pair[2];
     int set = dlocki_system.set_open(NULL);
-    (void)state;
     assert_true(set >= 0);
     assert_true((fcntl(set, F_GETFD) & FD_CLOEXEC) != 0);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
@@ -282,18 +273,7 @@ static void a_set_shows_what_is_watched_and_only_that(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_socket_does_not_block_is_not_inherited_and_does_not_dawdle),
-        cmocka_unit_test(a_host_that_vanished_is_noticed_within_eleven_seconds),
-        cmocka_unit_test(what_travels_fits_through_every_network_both_ways),
-        cmocka_unit_test(what_is_under_way_arrives_after_a_close_and_not_after_an_abort),
-        cmocka_unit_test(an_abort_ends_what_a_forked_child_has_open),
-        cmocka_unit_test(a_connection_that_was_refused_is_not_one),
-        cmocka_unit_test(a_unix_socket_with_a_full_backlog_says_so_at_once),
-        cmocka_unit_test(a_connection_that_ended_is_an_error_and_no_signal),
-        cmocka_unit_test(a_set_shows_what_is_watched_and_only_that),
-    };
     watchdog(120);
     (void)signal(SIGPIPE, SIG_DFL);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

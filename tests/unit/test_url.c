@@ -288,12 +288,11 @@ static bool holds(const char *bytes, size_t length, const char *expected)
     return length == strlen(expected) && memcmp(bytes, expected, length) == 0;
 }
 
-static void a_url_means_what_is_written(void **state)
+TEST(a_url_means_what_is_written)
 {
     static dlocki_url url;
     dlock_error error;
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(goods); i++) {
         const good *is = &goods[i];
         if (!parse(is->text, &url, &error)) {
@@ -384,12 +383,11 @@ static void say_meaning(const dlocki_url *url, char *to, size_t room)
     assert_true(used < room);
 }
 
-static void a_url_may_ask_for_tls_and_for_sentinels(void **state)
+TEST(a_url_may_ask_for_tls_and_for_sentinels)
 {
     static dlocki_url url;
     dlock_error error;
     char means[256];
-    (void)state;
     for (size_t i = 0; i < COUNT(others); i++) {
         if (!parse(others[i].text, &url, &error)) {
             fail_msg("%s: %s", others[i].text, error.text);
@@ -401,13 +399,12 @@ static void a_url_may_ask_for_tls_and_for_sentinels(void **state)
     }
 }
 
-static void any_byte_can_be_percent_coded_in_user_and_password(void **state)
+TEST(any_byte_can_be_percent_coded_in_user_and_password)
 {
     static dlocki_url url;
     char text[64];
     dlock_error error;
     int byte;
-    (void)state;
     for (byte = 0; byte < 256; byte++) {
         int wrote = snprintf(text, sizeof text, "redis://a%%%02xb:%%%02X@host", (unsigned)byte,
                              (unsigned)byte);
@@ -699,12 +696,11 @@ static const bad bads[] = {
     {"unix:///a?db=1#b", "'#'"},
 };
 
-static void a_malformed_url_is_refused_with_a_sentence(void **state)
+TEST(a_malformed_url_is_refused_with_a_sentence)
 {
     static dlocki_url url;
     dlock_error error;
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(bads); i++) {
         if (parse(bads[i].text, &url, &error)) {
             fail_msg("accepted: %s", bads[i].text);
@@ -716,11 +712,10 @@ static void a_malformed_url_is_refused_with_a_sentence(void **state)
     }
 }
 
-static void a_null_url_is_refused(void **state)
+TEST(a_null_url_is_refused)
 {
     static dlocki_url url;
     dlock_error error;
-    (void)state;
     memset(&url, 0, sizeof url);
     assert_false(dlocki_url_parse(NULL, &url, &error));
     check_refusal(&error, "NULL");
@@ -796,12 +791,11 @@ static const limit limits[] = {
     {"redis://host?password=", "p", 4097, "", false, "user or password"},
 };
 
-static void a_part_may_be_as_long_as_the_limit_and_no_longer(void **state)
+TEST(a_part_may_be_as_long_as_the_limit_and_no_longer)
 {
     static dlocki_url url;
     dlock_error error;
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(limits); i++) {
         const limit *is = &limits[i];
         const char *text = long_text(is->before, is->fill, is->count, is->after);
@@ -816,11 +810,10 @@ static void a_part_may_be_as_long_as_the_limit_and_no_longer(void **state)
     }
 }
 
-static void the_longest_parts_come_out_whole(void **state)
+TEST(the_longest_parts_come_out_whole)
 {
     static dlocki_url url;
     dlock_error error;
-    (void)state;
     assert_true(parse(long_text("redis://a:", "%70", 4095, "q@host"), &url, &error));
     assert_int_equal(url.password_length, 4096);
     assert_int_equal(url.password[4094], 'p');
@@ -860,12 +853,11 @@ static void check_anything(const char *text)
 }
 
 /* Each text cut at each byte, and with each byte replaced. */
-static void no_text_is_read_beyond_its_end(void **state)
+TEST(no_text_is_read_beyond_its_end)
 {
     static const char strange[] = "/:@?#%[]0 ~x\x01\x7f\xff";
     char text[128];
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(goods) + COUNT(bads); i++) {
         const char *from = i < COUNT(goods) ? goods[i].text : bads[i - COUNT(goods)].text;
         size_t length = strlen(from);
@@ -886,7 +878,7 @@ static void no_text_is_read_beyond_its_end(void **state)
 }
 
 /* The leaves take parts that end anywhere: no NUL stands behind them. */
-static void a_part_is_read_up_to_its_end_only(void **state)
+TEST(a_part_is_read_up_to_its_end_only)
 {
     static const char *const cut[] = {"%41%", "%41%4", "abc%41%", "%%41", "%4%41%4"};
     char to[16];
@@ -894,7 +886,6 @@ static void a_part_is_read_up_to_its_end_only(void **state)
     int64_t value;
     size_t i;
     dlocki_part part;
-    (void)state;
     part.to = page_end;
     for (i = 0; i < COUNT(cut); i++) {
         part.from = at_the_end(cut[i], strlen(cut[i]));
@@ -925,11 +916,10 @@ static void a_part_is_read_up_to_its_end_only(void **state)
     assert_int_equal(length, 0);
 }
 
-static void a_part_is_searched_from_both_sides(void **state)
+TEST(a_part_is_searched_from_both_sides)
 {
     static const char text[] = "a@b@c";
     dlocki_part part;
-    (void)state;
     part.from = text;
     part.to = text + 5;
     assert_ptr_equal(dlocki_find(part, '@', false), text + 1);
@@ -995,11 +985,10 @@ static const char *const leaky[] = {
     "unix://" MARKER "@/path",
 };
 
-static void a_refusal_repeats_no_part_of_the_url(void **state)
+TEST(a_refusal_repeats_no_part_of_the_url)
 {
     dlock_error error;
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(leaky); i++) {
         memset(&error, 0x55, sizeof error);
         assert_null(dlock_open(leaky[i], NULL, &error));
@@ -1015,14 +1004,13 @@ static void a_refusal_repeats_no_part_of_the_url(void **state)
 }
 
 /* A failure later on names the server, never who wanted in. */
-static void a_failure_names_the_host_and_not_the_user(void **state)
+TEST(a_failure_names_the_host_and_not_the_user)
 {
     char tcp_url[64];
     char tcp_name[32];
     const char *const urls[] = {tcp_url, "unix://" MARKER "1:" MARKER "2@" MISSING_SOCKET "?db=7"};
     const char *const names[] = {tcp_name, MISSING_SOCKET};
     size_t i;
-    (void)state;
     (void)snprintf(tcp_url, sizeof tcp_url, "redis://" MARKER "1:" MARKER "2@127.0.0.1:%d/7",
                    closed_port());
     (void)snprintf(tcp_name, sizeof tcp_name, "127.0.0.1, port %d,", closed_port());
@@ -1085,10 +1073,9 @@ static const overriding overridings[] = {
     {"unix://me@/path", NULL, NULL, NULL, NULL},
 };
 
-static void the_config_stands_in_for_the_urls_user_and_password(void **state)
+TEST(the_config_stands_in_for_the_urls_user_and_password)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(overridings); i++) {
         const overriding *is = &overridings[i];
         dlock_config config;
@@ -1116,12 +1103,11 @@ static void the_config_stands_in_for_the_urls_user_and_password(void **state)
 }
 
 /* The line break counts neither for the limit nor for what is shown to config.login. */
-static void the_longest_password_may_end_in_a_line_break(void **state)
+TEST(the_longest_password_may_end_in_a_line_break)
 {
     dlock_config config;
     dlock_error error;
     dlock_factory *factory;
-    (void)state;
     memset(&config, 0, sizeof config);
     config.username = "me\n";
     config.password = long_text("", "p", 4096, "\n");
@@ -1136,7 +1122,7 @@ static void the_longest_password_may_end_in_a_line_break(void **state)
     check_refusal(&error, "a long password");
 }
 
-static void the_strings_of_the_config_and_the_url_are_copied(void **state)
+TEST(the_strings_of_the_config_and_the_url_are_copied)
 {
     char url[] = "redis://host:7/3";
     char username[] = "me";
@@ -1144,7 +1130,6 @@ static void the_strings_of_the_config_and_the_url_are_copied(void **state)
     char name[] = "client";
     dlock_config config;
     dlock_factory *factory;
-    (void)state;
     memset(&config, 0, sizeof config);
     config.username = username;
     config.password = password;
@@ -1162,7 +1147,7 @@ static void the_strings_of_the_config_and_the_url_are_copied(void **state)
     dlock_close(factory);
 }
 
-static void tls_for_sentinels_is_never_dropped_silently(void **state)
+TEST(tls_for_sentinels_is_never_dropped_silently)
 {
     static const char *const urls[] = {
         "redis+sentinel://a/name?sentinel_tls=true",
@@ -1170,7 +1155,6 @@ static void tls_for_sentinels_is_never_dropped_silently(void **state)
         "rediss+sentinel://a/name?sentinel_tls=perhaps",
         "rediss://a?sentinel_tls=false",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof urls / sizeof *urls; i++) {
         dlocki_url url = {0};
         assert_false(dlocki_url_parse(urls[i], &url, NULL));
@@ -1179,24 +1163,6 @@ static void tls_for_sentinels_is_never_dropped_silently(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_url_means_what_is_written),
-        cmocka_unit_test(a_url_may_ask_for_tls_and_for_sentinels),
-        cmocka_unit_test(any_byte_can_be_percent_coded_in_user_and_password),
-        cmocka_unit_test(a_malformed_url_is_refused_with_a_sentence),
-        cmocka_unit_test(a_null_url_is_refused),
-        cmocka_unit_test(a_part_may_be_as_long_as_the_limit_and_no_longer),
-        cmocka_unit_test(the_longest_parts_come_out_whole),
-        cmocka_unit_test(no_text_is_read_beyond_its_end),
-        cmocka_unit_test(a_part_is_read_up_to_its_end_only),
-        cmocka_unit_test(a_part_is_searched_from_both_sides),
-        cmocka_unit_test(a_refusal_repeats_no_part_of_the_url),
-        cmocka_unit_test(a_failure_names_the_host_and_not_the_user),
-        cmocka_unit_test(the_config_stands_in_for_the_urls_user_and_password),
-        cmocka_unit_test(the_longest_password_may_end_in_a_line_break),
-        cmocka_unit_test(the_strings_of_the_config_and_the_url_are_copied),
-        cmocka_unit_test(tls_for_sentinels_is_never_dropped_silently),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, make_the_page, NULL);
+    return run_suite_between(make_the_page, NULL);
 }

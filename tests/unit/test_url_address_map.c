@@ -61,17 +61,15 @@ static const char *mapped(const char *host, int port)
     return mapped_by(&parsed, host, port);
 }
 
-static void without_a_map_every_address_is_itself(void **state)
+TEST(without_a_map_every_address_is_itself)
 {
-    (void)state;
     assert_accepted("redis://a:1");
     assert_int_equal(parsed.mapping_count, 0);
     assert_string_equal(mapped("a", 1), "itself");
 }
 
-static void host_and_port_must_both_match(void **state)
+TEST(host_and_port_must_both_match)
 {
-    (void)state;
     assert_accepted("h?address_map=ab:1=x:7,ab:65535=y:8,10.0.0.1:1=z:65535");
     assert_int_equal(parsed.mapping_count, 3);
 
@@ -86,34 +84,30 @@ static void host_and_port_must_both_match(void **state)
     assert_string_equal(mapped("x", 7), "itself");
 }
 
-static void the_urls_own_host_stays_its_identity(void **state)
+TEST(the_urls_own_host_stays_its_identity)
 {
-    (void)state;
     assert_accepted("redis://a:1?address_map=a:1=b:2");
     assert_string_equal(parsed.places->host, "a");
     assert_int_equal(parsed.places->port, 1);
     assert_ptr_equal(dlocki_place_mapped(&parsed, parsed.places), &parsed.mappings->real);
 }
 
-static void a_real_address_is_not_mapped_again(void **state)
+TEST(a_real_address_is_not_mapped_again)
 {
-    (void)state;
     assert_accepted("h?address_map=a:1=b:2,b:2=a:1,c:3=a:1");
     assert_string_equal(mapped("a", 1), "b 2");
     assert_string_equal(mapped("b", 2), "a 1");
     assert_string_equal(mapped("c", 3), "a 1");
 }
 
-static void names_match_in_any_letter_case(void **state)
+TEST(names_match_in_any_letter_case)
 {
-    (void)state;
     assert_accepted("h?address_map=Redis-0.Example:1=Real_1:2");
     assert_string_equal(mapped("rEDIS-0.example", 1), "Real_1 2");
 }
 
-static void ipv6_addresses_match_in_any_spelling(void **state)
+TEST(ipv6_addresses_match_in_any_spelling)
 {
-    (void)state;
     assert_accepted("h?address_map=[FD00:0::0a]:1=[::1]:2,[::ffff:10.0.0.1]:1=b:3");
     assert_string_equal(mapped("fd00::a", 1), "::1 2");
     assert_string_equal(mapped("fd00:0:0:0:0:0:0:a", 1), "::1 2");
@@ -122,9 +116,8 @@ static void ipv6_addresses_match_in_any_spelling(void **state)
     assert_string_equal(mapped("fd00", 1), "itself");
 }
 
-static void a_zone_is_part_of_an_address(void **state)
+TEST(a_zone_is_part_of_an_address)
 {
-    (void)state;
     assert_accepted("h?address_map=[fe80::1%eth0]:1=a:2,[fe80::1%2512]:1=[fe80::2%2534]:3");
     assert_string_equal(mapped("fe80:0::1%eth0", 1), "a 2");
     assert_string_equal(mapped("fe80::1%12", 1), "fe80::2%34 3");
@@ -132,7 +125,7 @@ static void a_zone_is_part_of_an_address(void **state)
     assert_string_equal(mapped("fe80::1", 1), "itself");
 }
 
-static void every_form_of_url_can_have_a_map(void **state)
+TEST(every_form_of_url_can_have_a_map)
 {
     static const char *const forms[] = {
         "redis://:p,w=d@h/1?address_map=a:1=b:2,[::3]:3=d:4",
@@ -148,7 +141,6 @@ static void every_form_of_url_can_have_a_map(void **state)
         "redis-cli -c -u 'redis://h?address_map=a:1=b:2,[::3]:3=d:4'",
         "export REDIS_URL=\"redis://h?address_map=a:1=b:2,[::3]:3=d:4\" # tunnel",
     };
-    (void)state;
 
     for (size_t i = 0; i < COUNT(forms); i++) {
         assert_accepted(forms[i]);
@@ -159,9 +151,8 @@ static void every_form_of_url_can_have_a_map(void **state)
     }
 }
 
-static void each_url_of_a_quorum_has_its_own_map(void **state)
+TEST(each_url_of_a_quorum_has_its_own_map)
 {
-    (void)state;
     dlock_factory *factory = dlock_open("redis://a:1?address_map=a:1=x:7,c:1=z:9, "
                                         "redis://b:1?address_map=b:1=y:8 redis://c:1",
                                         NULL, NULL);
@@ -218,17 +209,15 @@ static const char *const refusals[][2] = {
     {"redis://a redis://:S3CRET@b?address_map=$b:1=c:2", "entries. This is about URL 2 of 2."},
 };
 
-static void a_malformed_map_is_refused_with_its_cause(void **state)
+TEST(a_malformed_map_is_refused_with_its_cause)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(refusals); i++) {
         assert_refused(refusals[i][0], refusals[i][1]);
     }
 }
 
-static void without_a_map_an_ignored_option_may_have_a_colon(void **state)
+TEST(without_a_map_an_ignored_option_may_have_a_colon)
 {
-    (void)state;
     assert_accepted("h?pool:size=3");
     assert_string_equal(parsed.ignored, "pool:size");
 }
@@ -244,9 +233,8 @@ static const char *url_with_entries(int count)
     return text;
 }
 
-static void a_map_may_have_64_entries(void **state)
+TEST(a_map_may_have_64_entries)
 {
-    (void)state;
     assert_accepted(url_with_entries(64));
     assert_string_equal(mapped("a", 64), "b 64");
     assert_refused(url_with_entries(65), "more than 64 entries");
@@ -263,9 +251,8 @@ static const char *url_with_hosts(int announced_length, int real_length)
     return text;
 }
 
-static void a_host_may_have_255_bytes(void **state)
+TEST(a_host_may_have_255_bytes)
 {
-    (void)state;
     assert_accepted(url_with_hosts(255, 255));
     assert_int_equal(strlen(parsed.mappings->announced.host), 255);
     assert_int_equal(strlen(parsed.mappings->real.host), 255);
@@ -277,21 +264,6 @@ static void a_host_may_have_255_bytes(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        cmocka_unit_test(without_a_map_every_address_is_itself),
-        cmocka_unit_test(host_and_port_must_both_match),
-        cmocka_unit_test(the_urls_own_host_stays_its_identity),
-        cmocka_unit_test(a_real_address_is_not_mapped_again),
-        cmocka_unit_test(names_match_in_any_letter_case),
-        cmocka_unit_test(ipv6_addresses_match_in_any_spelling),
-        cmocka_unit_test(a_zone_is_part_of_an_address),
-        cmocka_unit_test(every_form_of_url_can_have_a_map),
-        cmocka_unit_test(each_url_of_a_quorum_has_its_own_map),
-        cmocka_unit_test(a_malformed_map_is_refused_with_its_cause),
-        cmocka_unit_test(without_a_map_an_ignored_option_may_have_a_colon),
-        cmocka_unit_test(a_map_may_have_64_entries),
-        cmocka_unit_test(a_host_may_have_255_bytes),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

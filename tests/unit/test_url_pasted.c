@@ -94,11 +94,10 @@ static const char *const equals[][2] = {
     {"h?timeout=5&connectTimeout=5&command_timeout=5&socket_timeout_ms=5", "h"},
 };
 
-static void a_pasted_form_means_the_same_as_its_url(void **state)
+TEST(a_pasted_form_means_the_same_as_its_url)
 {
     static dlocki_url expected;
     dlock_error error;
-    (void)state;
     for (size_t i = 0; i < COUNT(equals); i++) {
         if (!parse(equals[i][1], &error)) {
             fail_msg("%s: %s", equals[i][1], error.text);
@@ -184,9 +183,8 @@ static const char *const refusals[][2] = {
     {"redis-cli -h h -a a -CRET", "redis-cli line"},
 };
 
-static void a_refusal_advises_and_quotes_no_password(void **state)
+TEST(a_refusal_advises_and_quotes_no_password)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(refusals); i++) {
         dlock_error error;
         if (dlock_open(refusals[i][0], NULL, &error) != NULL) {
@@ -199,7 +197,7 @@ static void a_refusal_advises_and_quotes_no_password(void **state)
     }
 }
 
-static void options_without_effect_are_noted(void **state)
+TEST(options_without_effect_are_noted)
 {
     static const char *const forms[][2] = {
         {"h?db=1&command_timeout_ms=5&client_name=a", ""},
@@ -210,7 +208,6 @@ static void options_without_effect_are_noted(void **state)
         {"h?password=a&maxCRET=b", "(the one after the password)"},
         {"redis-cli -h h --raw -t 5", "--raw, -t"},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(forms); i++) {
         dlock_factory *factory = open_factory(forms[i][0], NULL);
         assert_string_equal(factory->url.ignored, forms[i][1]);
@@ -218,9 +215,8 @@ static void options_without_effect_are_noted(void **state)
     }
 }
 
-static void a_form_may_be_cut_anywhere(void **state)
+TEST(a_form_may_be_cut_anywhere)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(equals); i++) {
         for (int length = 0; equals[i][0][length] != 0; length++) {
             char text[128];
@@ -232,11 +228,10 @@ static void a_form_may_be_cut_anywhere(void **state)
     }
 }
 
-static void a_cluster_may_have_64_hosts(void **state)
+TEST(a_cluster_may_have_64_hosts)
 {
     char text[1024] = "redis+cluster://h:1";
     dlock_error error;
-    (void)state;
     for (int port = 2; port <= 65; port++) {
         assert_true(parse(text, &error));
         assert_int_equal(parsed.places[port - 2].port, port - 1);
@@ -258,7 +253,7 @@ static void expect_settings(const char *url, const dlock_config *config, const c
     assert_string_equal(found, expected);
 }
 
-static void the_url_has_settings_and_the_config_overrides_them(void **state)
+TEST(the_url_has_settings_and_the_config_overrides_them)
 {
     static const char all[] = "redis://h?connect_timeout_ms=1&command_timeout_ms=2&replicas=3"
                               "&replicas_timeout_ms=4&client_name=url";
@@ -267,7 +262,6 @@ static void the_url_has_settings_and_the_config_overrides_them(void **state)
                                  .replicas = 30,
                                  .replicas_timeout_ms = 40,
                                  .client_name = "c"};
-    (void)state;
     expect_settings(all, NULL, "1 2 3 4 6 url");
     expect_settings(all, &config, "10 20 30 40 60 c");
     expect_settings(all, &(dlock_config){.client_name = ""}, "1 2 3 4 6 ");
@@ -279,12 +273,11 @@ static void the_url_has_settings_and_the_config_overrides_them(void **state)
                     "1500 1000 2 5 1005 ");
 }
 
-static void a_quorum_uses_the_largest_number_and_the_first_name(void **state)
+TEST(a_quorum_uses_the_largest_number_and_the_first_name)
 {
     static const char urls[] = "redis://a?command_timeout_ms=7 "
                                "redis://b?command_timeout_ms=9&client_name=b&replicas=1 "
                                "redis://c?command_timeout_ms=8&client_name=c";
-    (void)state;
     expect_settings(urls, NULL, "1500 9 1 250 259 b");
     expect_settings(urls, &(dlock_config){.command_timeout_ms = 1}, "1500 1 1 250 251 b");
 }
@@ -312,9 +305,8 @@ static size_t bytes_of(const char *url, int32_t reserve_locks)
     return bytes;
 }
 
-static void the_url_reserves_locks(void **state)
+TEST(the_url_reserves_locks)
 {
-    (void)state;
     assert_true(bytes_of("h", 500) > bytes_of("h", 100));
     assert_int_equal(bytes_of("h?reserve_locks=500", 0), bytes_of("h", 500));
     assert_int_equal(bytes_of("h?reserve_locks=500", 100), bytes_of("h", 100));
@@ -324,16 +316,6 @@ static void the_url_reserves_locks(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_pasted_form_means_the_same_as_its_url),
-        cmocka_unit_test(a_refusal_advises_and_quotes_no_password),
-        cmocka_unit_test(options_without_effect_are_noted),
-        cmocka_unit_test(a_form_may_be_cut_anywhere),
-        cmocka_unit_test(a_cluster_may_have_64_hosts),
-        cmocka_unit_test(the_url_has_settings_and_the_config_overrides_them),
-        cmocka_unit_test(a_quorum_uses_the_largest_number_and_the_first_name),
-        cmocka_unit_test(the_url_reserves_locks),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

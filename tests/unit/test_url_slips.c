@@ -31,7 +31,7 @@ static const char *with_prefix(const char *prefix)
     return text;
 }
 
-static void a_variable_in_a_prefix_is_refused_with_its_spelling(void **state)
+TEST(a_variable_in_a_prefix_is_refused_with_its_spelling)
 {
     static const char *const rows[][3] = {
         /* typed, suggested, and the key of both */
@@ -42,7 +42,6 @@ static void a_variable_in_a_prefix_is_refused_with_its_spelling(void **state)
         {"5%$X", "5%25%24X", "5%$X"},
         {"a%20$X", "a%20%24X", "a $X"},
     };
-    (void)state;
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         check_refused(with_prefix(rows[i][0]), rows[i][1]);
@@ -55,10 +54,9 @@ static void a_variable_in_a_prefix_is_refused_with_its_spelling(void **state)
     check_refused(with_prefix("$STAGE:;password=secret"), "write it as %24.");
 }
 
-static void the_advice_for_a_long_prefix_is_never_cut(void **state)
+TEST(the_advice_for_a_long_prefix_is_never_cut)
 {
     char text[200] = "h,prefix=$A:";
-    (void)state;
 
     for (size_t length = strlen(text); length < sizeof text - 1; length++) {
         text[length] = 'x';
@@ -66,11 +64,10 @@ static void the_advice_for_a_long_prefix_is_never_cut(void **state)
     }
 }
 
-static void other_dollars_and_braces_stay_legal(void **state)
+TEST(other_dollars_and_braces_stay_legal)
 {
     static const char *const prefixes[] = {
         "{STAGE}:", "$", "US$:", "$stage:", "$Stage:", "$1A:", "$_:", "${", "$("};
-    (void)state;
 
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         assert_true(parse(with_prefix(prefixes[i])));
@@ -82,9 +79,8 @@ static void other_dollars_and_braces_stay_legal(void **state)
     dlock_close(factory);
 }
 
-static void only_a_clear_swap_is_refused(void **state)
+TEST(only_a_clear_swap_is_refused)
 {
-    (void)state;
     check_refused("redis://cache.example:6379@secret", "password after");
     check_refused("rediss://192.0.2.1:6380@secret/2?prefix=a:", "password after");
     check_refused("cache.example:6379@secret:", "password after");
@@ -111,9 +107,8 @@ static bool is_quoted(const char *text)
     return strstr(error.text, url.places->host) != NULL;
 }
 
-static void a_possible_password_is_not_quoted(void **state)
+TEST(a_possible_password_is_not_quoted)
 {
-    (void)state;
     assert_false(is_quoted("redis://cache:6379@secret"));
     assert_false(is_quoted("redis://cache.example:6379@sec.ret"));
     assert_false(is_quoted("redis://cache.example:6379/0@secret"));
@@ -129,9 +124,8 @@ static void a_possible_password_is_not_quoted(void **state)
     assert_false(is_quoted("/run/redis.sock/secret"));
 }
 
-static void an_ordinary_server_is_quoted(void **state)
+TEST(an_ordinary_server_is_quoted)
 {
-    (void)state;
     assert_true(is_quoted("redis://default:1234@cache"));
     assert_true(is_quoted("redis://:1234@cache"));
     assert_true(is_quoted("redis://app:1234@cache:6379"));
@@ -146,18 +140,16 @@ static void an_ordinary_server_is_quoted(void **state)
     assert_string_equal(dlocki_place_shown(&url, &announced), "node");
 }
 
-static void another_name_for_the_prefix_leads_to_ours(void **state)
+TEST(another_name_for_the_prefix_leads_to_ours)
 {
-    (void)state;
     check_refused("redis://h?keyPrefix=a:", "?prefix= and that text. The option is \"keyPrefix\"");
     check_refused("redis://h?namespace=a", "?prefix=");
     check_refused("h:6379,key_prefix=a", "?prefix=");
     check_refused("redis://h?password=a&secretprefix=b", "?prefix=");
 }
 
-static void a_name_that_is_not_ascii_is_refused_for_that(void **state)
+TEST(a_name_that_is_not_ascii_is_refused_for_that)
 {
-    (void)state;
     assert_non_null(
         strstr(dlocki_options_fault(&(dlock_options){.label = "caf\xc3\xa9"}), "ASCII"));
 
@@ -167,15 +159,5 @@ static void a_name_that_is_not_ascii_is_refused_for_that(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_variable_in_a_prefix_is_refused_with_its_spelling),
-        cmocka_unit_test(the_advice_for_a_long_prefix_is_never_cut),
-        cmocka_unit_test(other_dollars_and_braces_stay_legal),
-        cmocka_unit_test(only_a_clear_swap_is_refused),
-        cmocka_unit_test(a_possible_password_is_not_quoted),
-        cmocka_unit_test(an_ordinary_server_is_quoted),
-        cmocka_unit_test(another_name_for_the_prefix_leads_to_ours),
-        cmocka_unit_test(a_name_that_is_not_ascii_is_refused_for_that),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

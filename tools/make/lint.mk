@@ -76,7 +76,8 @@ BODILESS := build/split/bodiless
 DECLARATIONS := $(DECLARED)/dlock.h $(addprefix $(BODILESS)/, \
     $(wildcard $(filter tests/harness/scripted/%.h tests/engine/%.h,$(EXEMPT))))
 $(BODILESS)/%: %
-	@mkdir -p $(@D); sed -E -e '/^static [^=]*\(/s/^static (inline )?//' -e '/^\{$$/,/^\}$$/c;' $< >$@
+	@mkdir -p $(@D); sed -E -e '/^static [^=]*\(/s/^static (inline )?//' \
+	    -e 's/^TEST\(([A-Za-z0-9_]*).*/void \1(void **state)/' -e '/^\{$$/,/^\}$$/c;' $< >$@
 $(filter-out lint/src/%,$(SOURCES:%=lint/%)): $(DECLARATIONS)
 # Files for Windows are checked with MinGW's headers, and this system's hiredis and OpenSSL.
 FOR_WINDOWS := --target=x86_64-w64-mingw32 -fms-extensions -DDLOCK_TLS -nostdinc++ \

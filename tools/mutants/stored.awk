@@ -10,7 +10,7 @@ function complain(text) {
     bad = 1
 }
 
-# Returns the text of a file, and of the files in tests/ that it includes.
+# Returns the lines with TEST of a file, and of the files in tests/ that it includes.
 function with_includes(file, suite,    line, text, included, count, quoted) {
     if ((suite, file) in visited) return ""
     visited[suite, file] = 1
@@ -18,7 +18,7 @@ function with_includes(file, suite,    line, text, included, count, quoted) {
         if (line ~ /^#include "tests\//) {
             split(line, quoted, "\"")
             if (quoted[2] !~ /^tests\/harness\//) included[++count] = quoted[2]
-        } else if (line ~ /_/ && line !~ /;$/) {
+        } else if (line ~ /^TEST[(]/) {
             text = text line "\n"
         }
     }
@@ -31,8 +31,7 @@ function has_test(suite, test) {
     # A script builds the names of its checks while it runs, so only a run can miss one.
     if (main_of[suite] ~ /[.]sh$/) return test ~ /^[A-Za-z0-9_]+$/
     if (!(suite in text_of)) text_of[suite] = with_includes(main_of[suite], suite)
-    return index(text_of[suite], " " test "(void **") || index(text_of[suite], "(" test ")") ||
-        index(text_of[suite], "(" test ",") || index(text_of[suite], " " test ",")
+    return index(text_of[suite], "(" test ")") || index(text_of[suite], "(" test ",")
 }
 
 NR == FNR { main_of[$1] = $2; next }

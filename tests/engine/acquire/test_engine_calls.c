@@ -4,11 +4,10 @@
 static const dlock_options once = {.expiry_ms = LEASE};
 static const dlock_options renews = {.expiry_ms = LEASE, .auto_renew = true};
 
-static void a_handle_is_pending_from_its_start_until_done(void **state)
+TEST(a_handle_is_pending_from_its_start_until_done)
 {
     struct call *call = scene_holder(&once);
     dlock_lock *lock = &call->lock;
-    (void)state;
     assert_no(dlock_extend_start(lock, 0, NULL, NULL), lock, DLOCK_ARGUMENT);
     assert_no(dlock_extend_start(lock, 1, crowd_done, call), lock, DLOCK_ARGUMENT);
     assert_false(dlock_is_pending(lock));
@@ -25,20 +24,18 @@ static void a_handle_is_pending_from_its_start_until_done(void **state)
     assert_int_equal(call->told, 1);
 }
 
-static void no_acquire_begins_after_stop(void **state)
+TEST(no_acquire_begins_after_stop)
 {
     struct call *call = crowd_call(crowd_begin(1, LATENCY), 0);
-    (void)state;
     dlock_stop(call->factory);
     run(SETTLE);
     assert_no(dlock_acquire(call->factory, &call->lock, "k", &once), &call->lock, DLOCK_CANCELLED);
     scene_end();
 }
 
-static void renewals_go_on_after_an_extend_that_failed(void **state)
+TEST(renewals_go_on_after_an_extend_that_failed)
 {
     struct call *call = scene_holder(&renews);
-    (void)state;
     world_answer(&the_world, EXTEND, SAYS_LATER);
     assert_no(dlock_extend(&call->lock, 0), &call->lock, DLOCK_UNREACHABLE);
     run(2 * LEASE);
@@ -46,19 +43,17 @@ static void renewals_go_on_after_an_extend_that_failed(void **state)
     scene_end();
 }
 
-static void an_extend_outlasts_the_time_for_a_renewal(void **state)
+TEST(an_extend_outlasts_the_time_for_a_renewal)
 {
     struct call *call = scene_holder(&(dlock_options){.expiry_ms = 900, .auto_renew = true});
-    (void)state;
     reply_late(EXTEND, 500);
     assert_yes(dlock_extend(&call->lock, 0), &call->lock);
     scene_end();
 }
 
-static void a_delayed_release_that_fails_shortens_the_validity(void **state)
+TEST(a_delayed_release_that_fails_shortens_the_validity)
 {
     struct call *call = scene_holder(&once);
-    (void)state;
     world_fault(&the_world, FAULT_ANSWER_AFTER, EXTEND)->text = SAYS_UNKNOWN;
     assert_no(dlock_release_after(&call->lock, 500), &call->lock, DLOCK_UNREACHABLE);
     assert_in_range(dlock_remaining_ms(&call->lock), 1, 500);
@@ -66,9 +61,8 @@ static void a_delayed_release_that_fails_shortens_the_validity(void **state)
 }
 
 /* Its reply is lost. Only an extend says that the program wants to go on holding the lock. */
-static void a_delayed_release_outlasts_the_validity(void **state)
+TEST(a_delayed_release_outlasts_the_validity)
 {
-    (void)state;
     for (int extends = 0; extends <= 1; extends++) {
         struct call *call = scene_holder(&once);
         world_fault(&the_world, FAULT_ANSWER_AFTER, EXTEND)->text = SAYS_UNKNOWN;
@@ -82,10 +76,9 @@ static void a_delayed_release_outlasts_the_validity(void **state)
     }
 }
 
-static void a_release_that_is_called_again_remembers_the_first(void **state)
+TEST(a_release_that_is_called_again_remembers_the_first)
 {
     struct call *call = scene_holder(&renews);
-    (void)state;
     world_fault(&the_world, FAULT_ANSWER_AFTER, RELEASE)->text = SAYS_UNKNOWN;
     assert_no(dlock_release(&call->lock), &call->lock, DLOCK_UNREACHABLE);
     assert_no(dlock_extend(&call->lock, 0), &call->lock, DLOCK_LOST);
@@ -101,10 +94,9 @@ static void forge_break(void)
     world_forge(&the_world, the_crowd.factories[0], text);
 }
 
-static void a_release_believes_its_reply_and_no_message(void **state)
+TEST(a_release_believes_its_reply_and_no_message)
 {
     struct call *call = scene_holder(&renews);
-    (void)state;
     reply_late(RELEASE, 10);
     crowd_release(call);
     assert_false(dlock_is_acquired(&call->lock));
@@ -114,10 +106,9 @@ static void a_release_believes_its_reply_and_no_message(void **state)
     scene_end();
 }
 
-static void a_lock_that_is_called_broken_is_lost_once_and_released(void **state)
+TEST(a_lock_that_is_called_broken_is_lost_once_and_released)
 {
     struct call *call = scene_holder(&renews);
-    (void)state;
     for (int i = 0; i < 2; i++) {
         forge_break();
         run(SETTLE);
@@ -127,10 +118,9 @@ static void a_lock_that_is_called_broken_is_lost_once_and_released(void **state)
     scene_end();
 }
 
-static void the_inbox_is_connected_only_while_a_handle_needs_it(void **state)
+TEST(the_inbox_is_connected_only_while_a_handle_needs_it)
 {
     struct call *call = scene_holder(&(dlock_options){.wait_ms = AGES});
-    (void)state;
     assert_int_equal(the_world.connects, 1);
     crowd_release(call);
     call = start(&renews);
@@ -153,10 +143,9 @@ static int texts_sent(int kind)
 }
 
 /* Also if an earlier connection carried the text: the server may have restarted since. */
-static void close_sends_the_release_script_once_and_needs_no_second_try(void **state)
+TEST(close_sends_the_release_script_once_and_needs_no_second_try)
 {
     struct call *call = scene_holder(&once);
-    (void)state;
     server_restarts(&the_world);
     run(SETTLE);
     assert_yes(dlock_release(&call->lock), &call->lock);
@@ -172,10 +161,9 @@ static void close_sends_the_release_script_once_and_needs_no_second_try(void **s
     assert_int_equal(texts_sent(RELEASE), 2);
 }
 
-static void close_sends_a_script_again_that_the_server_has_flushed(void **state)
+TEST(close_sends_a_script_again_that_the_server_has_flushed)
 {
     struct call *call = scene_holder(&once);
-    (void)state;
     memset(the_world.loaded, 0, sizeof the_world.loaded);
     assert_yes(dlock_release(&call->lock), &call->lock);
     start(&once);
@@ -196,14 +184,13 @@ static void close_and_linger(const dlock_event *event, void *user)
     }
 }
 
-static void close_in_a_callback_stops_renewals_and_fails_the_call(void **state)
+TEST(close_in_a_callback_stops_renewals_and_fails_the_call)
 {
     static const dlock_config config = {.on_event = close_and_linger};
     static const dlock_options lasts = {.expiry_ms = AGES};
     dlock_factory *factory = crowd_join(crowd_begin(0, LATENCY), &fake_kernel, &config);
     struct call *renewed = start(&renews);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_no(dlock_acquire(factory, &lock, "j", &lasts), &lock, DLOCK_CANCELLED);
     assert_int_equal(seen_count(EXTEND), 0);
     assert_int_equal(renewed->lost, 1);
@@ -212,12 +199,11 @@ static void close_in_a_callback_stops_renewals_and_fails_the_call(void **state)
 }
 
 /* The pause before the connection uses up a part of the call's time, so the call ends first. */
-static void a_late_reply_is_not_written_to_the_callers_buffer(void **state)
+TEST(a_late_reply_is_not_written_to_the_callers_buffer)
 {
     static const dlock_config config = {.connect_timeout_ms = 10};
     dlock_factory *factory = crowd_join(crowd_begin(0, LATENCY), &fake_kernel, &config);
     char reply[256];
-    (void)state;
     server_dies(&the_world);
     assert_false(dlock_server_command(factory, "INFO", "replication", reply, sizeof reply, NULL));
     server_revives(&the_world);
@@ -228,10 +214,9 @@ static void a_late_reply_is_not_written_to_the_callers_buffer(void **state)
     scene_end();
 }
 
-static void a_renewal_whose_reply_is_read_after_the_validity_revives_nothing(void **state)
+TEST(a_renewal_whose_reply_is_read_after_the_validity_revives_nothing)
 {
     struct call *call = scene_holder(&renews);
-    (void)state;
     seen_next(EXTEND);
     world_sleep(&the_world, dlock_remaining_ms(&call->lock));
     run(SETTLE);
@@ -240,11 +225,10 @@ static void a_renewal_whose_reply_is_read_after_the_validity_revives_nothing(voi
     scene_end();
 }
 
-static void a_new_connection_forgets_the_last_callers_buffer(void **state)
+TEST(a_new_connection_forgets_the_last_callers_buffer)
 {
     dlock_factory *factory = crowd_begin(1, LATENCY)->factories[0];
     char reply[256];
-    (void)state;
     assert_true(dlock_server_command(factory, "INFO", "replication", reply, sizeof reply, NULL));
     server_dies(&the_world);
     server_revives(&the_world);
@@ -282,12 +266,11 @@ static void give_up_the_lead(const dlock_event *event, void *user)
 }
 
 /* A leader that is not known as such is never woken when another thread reads its reply. */
-static void a_caller_with_callbacks_to_run_leaves_the_leaders_plan_alone(void **state)
+TEST(a_caller_with_callbacks_to_run_leaves_the_leaders_plan_alone)
 {
     bool is_due = true;
     const dlock_config config = {.on_event = give_up_the_lead, .user = &is_due};
     dlock_lock lock;
-    (void)state;
     led = world_open(world_begin(), &config);
     hold(led, &lock);
     assert_true(dlock_release_start(&lock, NULL, NULL));
@@ -305,12 +288,11 @@ static void release_in_done(dlock_lock *lock, bool answer, void *user)
 }
 
 /* dlock_process runs `done`, whose release runs the on_event that closes. */
-static void the_outermost_call_finishes_a_close(void **state)
+TEST(the_outermost_call_finishes_a_close)
 {
     dlock_factory *factory = NULL;
     const dlock_config config = {.on_event = close_when_released, .user = (void *)&factory};
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     factory = world_open(world_begin(), &config);
     assert_true(dlock_acquire_start(factory, &lock, "k", NULL, release_in_done, NULL));
     assert_false(dlock_inspect(factory, "other", 0, NULL, NULL));   /* reads the reply */
@@ -318,12 +300,11 @@ static void the_outermost_call_finishes_a_close(void **state)
     assert_int_equal(the_world.open_sockets, 0);
 }
 
-static void a_delayed_release_succeeds_although_its_callback_closes(void **state)
+TEST(a_delayed_release_succeeds_although_its_callback_closes)
 {
     dlock_factory *factory = NULL;
     const dlock_config config = {.on_event = close_when_released, .user = (void *)&factory};
     dlock_lock lock;
-    (void)state;
     factory = world_open(world_begin(), &config);
     hold(factory, &lock);
     assert_yes(dlock_release_after(&lock, 500), &lock);
@@ -332,26 +313,5 @@ static void a_delayed_release_succeeds_although_its_callback_closes(void **state
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_handle_is_pending_from_its_start_until_done),
-        cmocka_unit_test(no_acquire_begins_after_stop),
-        cmocka_unit_test(renewals_go_on_after_an_extend_that_failed),
-        cmocka_unit_test(an_extend_outlasts_the_time_for_a_renewal),
-        cmocka_unit_test(a_delayed_release_that_fails_shortens_the_validity),
-        cmocka_unit_test(a_delayed_release_outlasts_the_validity),
-        cmocka_unit_test(a_release_that_is_called_again_remembers_the_first),
-        cmocka_unit_test(a_release_believes_its_reply_and_no_message),
-        cmocka_unit_test(a_lock_that_is_called_broken_is_lost_once_and_released),
-        cmocka_unit_test(the_inbox_is_connected_only_while_a_handle_needs_it),
-        cmocka_unit_test(close_sends_the_release_script_once_and_needs_no_second_try),
-        cmocka_unit_test(close_sends_a_script_again_that_the_server_has_flushed),
-        cmocka_unit_test(close_in_a_callback_stops_renewals_and_fails_the_call),
-        cmocka_unit_test(a_late_reply_is_not_written_to_the_callers_buffer),
-        cmocka_unit_test(a_renewal_whose_reply_is_read_after_the_validity_revives_nothing),
-        cmocka_unit_test(a_new_connection_forgets_the_last_callers_buffer),
-        cmocka_unit_test(a_caller_with_callbacks_to_run_leaves_the_leaders_plan_alone),
-        cmocka_unit_test(the_outermost_call_finishes_a_close),
-        cmocka_unit_test(a_delayed_release_succeeds_although_its_callback_closes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -28,7 +28,7 @@ static void undo_strangely(struct world *world)
     undo_later(world)->text = "-WEIRD thing\r\n";
 }
 
-static void a_full_table_is_unreachable_without_sending(void **state)
+TEST(a_full_table_is_unreachable_without_sending)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
@@ -36,7 +36,6 @@ static void a_full_table_is_unreachable_without_sending(void **state)
     dlock_options patient = {.wait_ms = 500};
     int asks;
     int64_t began;
-    (void)state;
     undo_later(world);
     owe(world, factory, "a", &no_wait);
     owe(world, factory, "b", &no_wait);
@@ -56,14 +55,13 @@ static void a_full_table_is_unreachable_without_sending(void **state)
 }
 
 /* What is put off because no server could be reached is not waited for once one can. */
-static void a_full_table_is_no_matter_when_the_server_is_back(void **state)
+TEST(a_full_table_is_no_matter_when_the_server_is_back)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     static const char *const keys[] = {"a", "b", "c"};
     dlock_lock locks[3];
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     memset(locks, 0, sizeof locks);
     for (int i = 0; i < 3; i++) {
         assert_yes(dlock_acquire(factory, &locks[i], keys[i], &no_wait), &locks[i]);
@@ -82,12 +80,11 @@ static void a_full_table_is_no_matter_when_the_server_is_back(void **state)
 }
 
 /* One that is held may be extended and released all the same: that adds nothing to be undone. */
-static void a_full_table_does_not_keep_a_holder_from_releasing(void **state)
+TEST(a_full_table_does_not_keep_a_holder_from_releasing)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "c", &no_wait), &lock);
     undo_later(world);
     owe(world, factory, "a", &no_wait);
@@ -99,12 +96,11 @@ static void a_full_table_does_not_keep_a_holder_from_releasing(void **state)
 }
 
 /* With no memory left a release that fails is not remembered: it lapses, and the text says when. */
-static void a_release_that_finds_the_table_full_enlarges_it_or_lapses(void **state)
+TEST(a_release_that_finds_the_table_full_enlarges_it_or_lapses)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "c", &no_wait), &lock);
     undo_later(world);
     owe(world, factory, "a", &no_wait);
@@ -122,13 +118,12 @@ static void a_release_that_finds_the_table_full_enlarges_it_or_lapses(void **sta
 }
 
 /* An ask that was cut may stand on the server already: it has its place before a new one. */
-static void a_place_is_kept_for_what_may_have_been_obeyed(void **state)
+TEST(a_place_is_kept_for_what_may_have_been_obeyed)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock locks[3];
     static const char *const keys[] = {"a", "b", "c"};
-    (void)state;
     memset(locks, 0, sizeof locks);
     works_again(factory, "a");
     world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_ASK);
@@ -148,13 +143,12 @@ static void a_place_is_kept_for_what_may_have_been_obeyed(void **state)
 }
 
 /* All of them unanswered: every one is owed, and none is forgotten. */
-static void every_ask_that_a_dead_server_took_is_undone(void **state)
+TEST(every_ask_that_a_dead_server_took_is_undone)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock locks[2];
     dlock_options brief = {.expiry_ms = 60000, .wait_ms = 100};
-    (void)state;
     memset(locks, 0, sizeof locks);
     works_again(factory, "a");
     world->stopped = true;
@@ -168,9 +162,8 @@ static void every_ask_that_a_dead_server_took_is_undone(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_debt_that_was_told_later_travels_ahead_of_a_new_ask_on_its_key(void **state)
+TEST(a_debt_that_was_told_later_travels_ahead_of_a_new_ask_on_its_key)
 {
-    (void)state;
     for (int64_t after = 20; after < 200; after += 20) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -191,9 +184,8 @@ static void goes_down(struct world *world)
     world->down = true;
 }
 
-static void the_undo_of_a_try_travels_ahead_of_the_next_one(void **state)
+TEST(the_undo_of_a_try_travels_ahead_of_the_next_one)
 {
-    (void)state;
     for (int32_t delay = 20; delay < 200; delay += 20) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -211,12 +203,11 @@ static void the_undo_of_a_try_travels_ahead_of_the_next_one(void **state)
     }
 }
 
-static void a_debt_lapses_with_its_lease(void **state)
+TEST(a_debt_lapses_with_its_lease)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     undo_strangely(world);
     owe(world, factory, "k", &no_wait);
     assert_int_equal(factory->node.debts.count, 1);
@@ -231,13 +222,12 @@ static void a_debt_lapses_with_its_lease(void **state)
 }
 
 /* A connection that ended while nothing was under way leaves nothing to wait for. */
-static void a_debt_lapses_after_a_reconnect_too(void **state)
+TEST(a_debt_lapses_after_a_reconnect_too)
 {
     struct world *world = world_begin();
     world->url = "redis://localhost";   /* or the question for the run id would be under way */
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     undo_strangely(world);
     owe(world, factory, "k", &no_wait);
     assert_true(dlock_acquire(factory, &lock, "other", &no_wait));
@@ -255,12 +245,11 @@ static void a_debt_lapses_after_a_reconnect_too(void **state)
 }
 
 /* A server that nobody heard of since may still obey: no lapse then, however long it takes. */
-static void a_debt_of_a_stopped_server_does_not_lapse_before_it_was_heard(void **state)
+TEST(a_debt_of_a_stopped_server_does_not_lapse_before_it_was_heard)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(factory, "k");
     world->stopped = true;
     world->on_wait = clog_on_wait;
@@ -276,12 +265,11 @@ static void a_debt_of_a_stopped_server_does_not_lapse_before_it_was_heard(void *
 }
 
 /* A server that was stopped may read its connections in any order. */
-static void an_undo_is_not_sent_on_a_new_connection_that_had_no_reply(void **state)
+TEST(an_undo_is_not_sent_on_a_new_connection_that_had_no_reply)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(factory, "k");
 
     world->stopped = true;
@@ -299,12 +287,11 @@ static void an_undo_is_not_sent_on_a_new_connection_that_had_no_reply(void **sta
 }
 
 /* From then on its lease runs, whatever the server says to the undo. */
-static void a_debt_lapses_once_the_server_was_heard(void **state)
+TEST(a_debt_lapses_once_the_server_was_heard)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(factory, "k");
     world->stopped = true;
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
@@ -319,12 +306,11 @@ static void a_debt_lapses_once_the_server_was_heard(void **state)
     world_close(world, factory);
 }
 
-static void a_release_called_again_is_owed_once(void **state)
+TEST(a_release_called_again_is_owed_once)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
     server_dies(world);
     for (int i = 0; i < 5; i++) {
@@ -336,13 +322,12 @@ static void a_release_called_again_is_owed_once(void **state)
 }
 
 /* "Not ours, and no ticket removed" is no answer of a server that could not remove it. */
-static void a_place_in_line_that_a_replica_keeps_stays_owed(void **state)
+TEST(a_place_in_line_that_a_replica_keeps_stays_owed)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     const dlock_options waits = {.expiry_ms = 10000, .wait_ms = 500};
-    (void)state;
     world_hold(world, "k", 60000);
     assert_true(call_acquire(factory, &lock, "k", &waits));
     while (world_ticket_count(world) == 0) {
@@ -364,12 +349,11 @@ static void a_place_in_line_that_a_replica_keeps_stays_owed(void **state)
 }
 
 /* A server that refuses the undo refuses it for good: it lapses, and makes room. */
-static void a_debt_that_is_refused_is_given_up(void **state)
+TEST(a_debt_that_is_refused_is_given_up)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_answer(world, DLOCKI_COMMAND_RELEASE, "-NOPERM x\r\n")->times = 0;
     owe(world, factory, "k", &no_wait);
     world_sleep(world, 1000);
@@ -383,13 +367,12 @@ static void a_debt_that_is_refused_is_given_up(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_debt_is_not_hammered(void **state)
+TEST(a_debt_is_not_hammered)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_options patient = {.wait_ms = 1000, .retry_delay_ms = 5000};
-    (void)state;
     undo_later(world);
     owe(world, factory, "k", &no_wait);
     world_hold(world, "other", 100000);
@@ -399,13 +382,12 @@ static void a_debt_is_not_hammered(void **state)
     world_close_clean(world, factory);
 }
 
-static void pauses_grow_for_debts_too(void **state)
+TEST(pauses_grow_for_debts_too)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_options patient = {.wait_ms = 20000, .retry_delay_ms = 5000};
-    (void)state;
     undo_later(world);
     owe(world, factory, "k", &no_wait);
     world->fault_count = 0;
@@ -418,12 +400,11 @@ static void pauses_grow_for_debts_too(void **state)
 }
 
 /* Without a callback nobody would hear how it went: it is still held, and may be given back. */
-static void a_release_without_a_callback_or_memory_is_not_begun(void **state)
+TEST(a_release_without_a_callback_or_memory_is_not_begun)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "c", &no_wait), &lock);
     undo_later(world);
     owe(world, factory, "a", &no_wait);
@@ -453,7 +434,7 @@ static void release_without_memory(dlock_lock *lock, bool answer, void *user)
     assert_no(dlock_release(owed_at_close), owed_at_close, DLOCK_CANCELLED);
 }
 
-static void a_release_while_closing_frees_the_handle_with_memory_or_without(void **state)
+TEST(a_release_while_closing_frees_the_handle_with_memory_or_without)
 {
     static const dlock_options waits = {.expiry_ms = 10000, .wait_ms = 60000};
     struct world *world = world_begin();
@@ -461,7 +442,6 @@ static void a_release_while_closing_frees_the_handle_with_memory_or_without(void
     dlock_lock held = DLOCK_INIT;
     dlock_lock owed = DLOCK_INIT;
     dlock_lock waiting = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &held, "c", &no_wait), &held);
     assert_yes(dlock_acquire(factory, &owed, "d", &no_wait), &owed);
     undo_later(world);
@@ -483,28 +463,6 @@ static void a_release_while_closing_frees_the_handle_with_memory_or_without(void
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_full_table_is_unreachable_without_sending),
-        cmocka_unit_test(a_full_table_is_no_matter_when_the_server_is_back),
-        cmocka_unit_test(a_full_table_does_not_keep_a_holder_from_releasing),
-        cmocka_unit_test(a_release_that_finds_the_table_full_enlarges_it_or_lapses),
-        cmocka_unit_test(a_place_is_kept_for_what_may_have_been_obeyed),
-        cmocka_unit_test(every_ask_that_a_dead_server_took_is_undone),
-        cmocka_unit_test(a_debt_that_was_told_later_travels_ahead_of_a_new_ask_on_its_key),
-        cmocka_unit_test(the_undo_of_a_try_travels_ahead_of_the_next_one),
-        cmocka_unit_test(a_debt_lapses_with_its_lease),
-        cmocka_unit_test(a_debt_lapses_after_a_reconnect_too),
-        cmocka_unit_test(a_debt_of_a_stopped_server_does_not_lapse_before_it_was_heard),
-        cmocka_unit_test(an_undo_is_not_sent_on_a_new_connection_that_had_no_reply),
-        cmocka_unit_test(a_debt_lapses_once_the_server_was_heard),
-        cmocka_unit_test(a_release_called_again_is_owed_once),
-        cmocka_unit_test(a_place_in_line_that_a_replica_keeps_stays_owed),
-        cmocka_unit_test(a_debt_that_is_refused_is_given_up),
-        cmocka_unit_test(a_debt_is_not_hammered),
-        cmocka_unit_test(pauses_grow_for_debts_too),
-        cmocka_unit_test(a_release_without_a_callback_or_memory_is_not_begun),
-        cmocka_unit_test(a_release_while_closing_frees_the_handle_with_memory_or_without),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

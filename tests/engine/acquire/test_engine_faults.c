@@ -211,9 +211,8 @@ static bool live_a_little(struct world *world, int64_t *took)
     return true;
 }
 
-static void the_nth_kernel_call_fails(void **state)
+TEST(the_nth_kernel_call_fails)
 {
-    (void)state;
     for (int on = 0; on < 2; on++) {
         bool fired = true;
         int n = 0;
@@ -241,9 +240,8 @@ static void the_nth_kernel_call_fails(void **state)
     }
 }
 
-static void the_nth_allocation_fails(void **state)
+TEST(the_nth_allocation_fails)
 {
-    (void)state;
     for (int on = 0; on < 2; on++) {
         bool fired = true;
         int n = 0;
@@ -272,12 +270,11 @@ static void the_nth_allocation_fails(void **state)
 }
 
 /* A connection for which no memory is left is said to be that. */
-static void out_of_memory_is_called_so(void **state)
+TEST(out_of_memory_is_called_so)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     watch_begin(1, true);
     if (!SANITIZED) {
         bool answer = dlock_acquire(factory, &lock, "k", NULL);
@@ -292,14 +289,13 @@ static void out_of_memory_is_called_so(void **state)
 }
 
 /* It is not the server's fault, and what it may have obeyed is undone. */
-static void an_answer_without_memory_for_it_is_called_so(void **state)
+TEST(an_answer_without_memory_for_it_is_called_so)
 {
     static char longer[9000];
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     bool answer;
-    (void)state;
     works_again(factory, "k");
     memset(longer, 'x', sizeof longer - 1);
     memcpy(longer, "-ERR ", 5);
@@ -317,14 +313,13 @@ static void an_answer_without_memory_for_it_is_called_so(void **state)
     world_close_clean(world, factory);
 }
 
-static void without_randomness_there_is_no_owner(void **state)
+TEST(without_randomness_there_is_no_owner)
 {
     static const dlock_options options = {.wait_ms = 5000};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_error error;
-    (void)state;
     world->no_random = true;
     assert_null(dlocki_open_in(&fake_kernel, world, "redis://model", NULL, &error));
     assert_int_equal(error.code, DLOCK_UNREACHABLE);
@@ -348,14 +343,13 @@ static void waits_once(struct world *world, dlock_factory *factory)
     assert_int_equal(factory->node.inbox.state, DLOCKI_LINK_OPEN);
 }
 
-static void nothing_is_allocated_once_the_connections_stand(void **state)
+TEST(nothing_is_allocated_once_the_connections_stand)
 {
     static const dlock_options some = {.expiry_ms = 10000, .retry_count = 3};
     static const dlock_options plain = {.no_fence = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     waits_once(world, factory);
     watch_begin(0, false);
     for (int i = 0; i < 1000; i++) {
@@ -376,14 +370,13 @@ static void nothing_is_allocated_once_the_connections_stand(void **state)
     world_close_clean(world, factory);
 }
 
-static void an_hour_of_trying_and_many_reconnects_do_not_grow(void **state)
+TEST(an_hour_of_trying_and_many_reconnects_do_not_grow)
 {
     static const dlock_options patient = {.wait_ms = 3600000, .retry_delay_ms = 100};
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
     size_t before;
-    (void)state;
     watch_begin(0, false);
     factory = world_open(world, NULL);
     waits_once(world, factory);
@@ -408,11 +401,10 @@ static void an_hour_of_trying_and_many_reconnects_do_not_grow(void **state)
     assert_int_equal(watch_end(), 0);
 }
 
-static void whatever_a_server_sends_memory_is_bounded(void **state)
+TEST(whatever_a_server_sends_memory_is_bounded)
 {
     static const char *const texts[] = {
         "$2147483000\r\nxxxx", "+aaaaaaaaaaaaaa", "a", "-b", "*8\r\n", ":1\r\n", "$9\r\n"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct world *world = world_begin();
         dlock_factory *factory;
@@ -445,11 +437,10 @@ static void searching_free(void *block, void *user)
     free(block);
 }
 
-static void memory_given_back_holds_no_secret(void **state)
+TEST(memory_given_back_holds_no_secret)
 {
     static const char *const ends[] = {"released", "held", "owed", "unanswered", "refused"};
     static size_t size = sizeof(dlock_factory);
-    (void)state;
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         struct world *world = world_begin();
         dlock_config config = {.username = "me",
@@ -489,13 +480,12 @@ static void memory_given_back_holds_no_secret(void **state)
 }
 
 /* What a server quotes passes through hiredis's buffer: that is wiped, too. */
-static void a_quoted_secret_is_wiped_with_the_buffer(void **state)
+TEST(a_quoted_secret_is_wiped_with_the_buffer)
 {
     static const dlock_config config = {.password = secret};
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     watch_begin(0, false);
     factory = world_open(world, &config);
     world_answer(world, DLOCKI_COMMAND_AUTH,
@@ -510,18 +500,6 @@ static void a_quoted_secret_is_wiped_with_the_buffer(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_nth_kernel_call_fails),
-        cmocka_unit_test(the_nth_allocation_fails),
-        cmocka_unit_test(out_of_memory_is_called_so),
-        cmocka_unit_test(without_randomness_there_is_no_owner),
-        cmocka_unit_test(nothing_is_allocated_once_the_connections_stand),
-        cmocka_unit_test(an_hour_of_trying_and_many_reconnects_do_not_grow),
-        cmocka_unit_test(whatever_a_server_sends_memory_is_bounded),
-        cmocka_unit_test(memory_given_back_holds_no_secret),
-        cmocka_unit_test(a_quoted_secret_is_wiped_with_the_buffer),
-        cmocka_unit_test(an_answer_without_memory_for_it_is_called_so),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

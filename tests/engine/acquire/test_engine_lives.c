@@ -10,9 +10,8 @@ enum { LATENCY = 3 };
 /* A server that lets no script look who listens gives a free lock to whoever asks, though others
  * stand before him. His own place goes with that, even if he asks for none because his inbox has
  * just broken: when he hears of it, by another ask, nothing tells him that it would still stand. */
-static void who_is_let_past_the_line_leaves_no_place_in_it(void **state)
+TEST(who_is_let_past_the_line_leaves_no_place_in_it)
 {
-    (void)state;
     for (int fenced = 0; fenced < 2; fenced++) {
         const dlock_options waits = {
             .expiry_ms = 10000, .wait_ms = DLOCK_FOREVER, .no_fence = fenced == 0};
@@ -50,10 +49,9 @@ static void who_is_let_past_the_line_leaves_no_place_in_it(void **state)
 
 /* A lease ends by the server's clock. Where that was set back it lasts longer than we can know:
  * what is owed is given back all the same, as soon as the server listens. */
-static void what_should_have_lapsed_is_given_back(void **state)
+TEST(what_should_have_lapsed_is_given_back)
 {
     static const dlock_options polls = {.expiry_ms = 10000, .wait_ms = 15000, .no_queue = true};
-    (void)state;
     for (int away = 0; away < 2; away++) { /* or it answers, and says "later" beyond the lease */
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -81,14 +79,13 @@ static void what_should_have_lapsed_is_given_back(void **state)
 
 /* An ask whose connection was given up, because an older command was unanswered, may be obeyed at
  * any time. Who gives up waiting after that owes its undo no less than who did so before. */
-static void what_a_stopped_server_obeys_late_is_given_back(void **state)
+TEST(what_a_stopped_server_obeys_late_is_given_back)
 {
     static const dlock_options waits = {.expiry_ms = 3000, .wait_ms = 900, .no_queue = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock first = DLOCK_INIT;
     dlock_lock second = DLOCK_INIT;
-    (void)state;
     works_again(factory, "k");
     world->stopped = true;
     assert_true(call_acquire(factory, &first, "j", &waits));
@@ -124,13 +121,12 @@ static void ask_late(struct world *world, dlock_factory *factory, dlock_lock *lo
 
 /* The lock was asked for twice, held, and has expired. The first ask arrives only then. Its owner
  * is retired, so it cannot bring our lock back, and its undo follows it. */
-static void an_ask_that_comes_in_after_the_lease_revives_nothing(void **state)
+TEST(an_ask_that_comes_in_after_the_lease_revives_nothing)
 {
     static const dlock_options brief = {.expiry_ms = 3000};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(factory, "k");
     ask_late(world, factory, &lock, "k", &brief);
     assert_true(call_finish(world, factory, &lock));
@@ -173,10 +169,9 @@ static void end(struct world *world, dlock_factory *factory, dlock_lock *listene
 }
 
 /* The same if the lock is held when that ask arrives: only the listener's ticket is left. */
-static void an_ask_that_comes_in_after_the_lease_leaves_no_place(void **state)
+TEST(an_ask_that_comes_in_after_the_lease_leaves_no_place)
 {
     enum { RELEASES, EXTENDS, RENEWS, WAYS };
-    (void)state;
     for (int way = RELEASES; way < WAYS; way++) {
         const dlock_options options = {.expiry_ms = way == RENEWS ? 30000 : 3000,
                                        .wait_ms = 60000,
@@ -208,14 +203,13 @@ static void an_ask_that_comes_in_after_the_lease_leaves_no_place(void **state)
 
 /* Or the message of a hand-off comes after its lease has ended, and after the late ask. The caller
  * must not get the old fence. */
-static void an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence(void **state)
+TEST(an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_factory *others = world_open(world, NULL);
     dlock_lock listener = DLOCK_INIT;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     open_inbox(world, factory, &listener);
     ghost_hold(world, "k", 1000000);
     ask_late(world, factory, &lock, "k", &waits);
@@ -240,11 +234,10 @@ static void an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence(void
 /* The news of a hand-off comes so late that its lease is over, and somebody else has the lock. Then
  * the server's clock is set back, so that what it says now is less than what it said then: no
  * answer from after the grant may date it, neither to the one who waits nor to another call. */
-static void an_answer_from_after_a_grant_does_not_date_it(void **state)
+TEST(an_answer_from_after_a_grant_does_not_date_it)
 {
     static const dlock_options brief = {.expiry_ms = 2000, .wait_ms = 60000};
     static const dlock_options once = {.expiry_ms = 2000};
-    (void)state;
     for (int other = 0; other < 2; other++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -284,13 +277,12 @@ static void an_answer_from_after_a_grant_does_not_date_it(void **state)
 
 /* An old acquire without a score reaches the new master first, and queues the waiter at the end.
  * The waiter's next acquire carries the score from the old master, which moves it forward again. */
-static void a_waiter_that_was_queued_again_gets_its_earlier_place_back(void **state)
+TEST(a_waiter_that_was_queued_again_gets_its_earlier_place_back)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
     struct call *call;
     int64_t score;
-    (void)state;
     ghost_hold(world, "k", 1000000);
     call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 100);
@@ -309,13 +301,12 @@ static void a_waiter_that_was_queued_again_gets_its_earlier_place_back(void **st
 
 /* A server runs commands that follow a WAIT when the WAIT ends, even if the client has meanwhile
  * given up that connection and released the lock on the next one. */
-static void no_acquire_is_sent_while_a_wait_for_replicas_blocks(void **state)
+TEST(no_acquire_is_sent_while_a_wait_for_replicas_blocks)
 {
     static const dlock_config config = {.replicas = 1};
     struct crowd *crowd = crowd_begin(0, LATENCY);
     struct world *world = crowd->world;
     struct call *calls[2];
-    (void)state;
     world_switches(world)->replicas = 1;
     crowd_join(crowd, &fake_kernel, &config);
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_WAIT)->delay_ms = 200;
@@ -335,17 +326,6 @@ static void no_acquire_is_sent_while_a_wait_for_replicas_blocks(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_waiter_that_was_queued_again_gets_its_earlier_place_back),
-        cmocka_unit_test(no_acquire_is_sent_while_a_wait_for_replicas_blocks),
-        cmocka_unit_test(who_is_let_past_the_line_leaves_no_place_in_it),
-        cmocka_unit_test(what_should_have_lapsed_is_given_back),
-        cmocka_unit_test(what_a_stopped_server_obeys_late_is_given_back),
-        cmocka_unit_test(an_ask_that_comes_in_after_the_lease_revives_nothing),
-        cmocka_unit_test(an_ask_that_comes_in_after_the_lease_leaves_no_place),
-        cmocka_unit_test(an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence),
-        cmocka_unit_test(an_answer_from_after_a_grant_does_not_date_it),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

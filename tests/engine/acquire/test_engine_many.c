@@ -49,9 +49,8 @@ static void cancel_the_call(struct world *world)
     world_cancel(world, locks);
 }
 
-static void a_hundred_keys_take_three_round_trips(void **state)
+TEST(a_hundred_keys_take_three_round_trips)
 {
-    (void)state;
     for (int kind = 0; kind < SET_UPS; kind++) {
         dlock_factory *factory = set_up(kind, 100);
         assert_true(dlock_acquire_all(factory, locks, keys, 9, NULL));
@@ -64,9 +63,8 @@ static void a_hundred_keys_take_three_round_trips(void **state)
     }
 }
 
-static void a_cancel_during_the_probes_leaves_no_key_locked(void **state)
+TEST(a_cancel_during_the_probes_leaves_no_key_locked)
 {
-    (void)state;
     for (int kind = 0; kind < SET_UPS; kind++) {
         dlock_factory *factory = set_up(kind, 100);
         world_at(&the_world, 450, cancel_the_call);
@@ -75,9 +73,8 @@ static void a_cancel_during_the_probes_leaves_no_key_locked(void **state)
     }
 }
 
-static void a_reply_that_is_under_way_at_the_timeout_is_no_outage(void **state)
+TEST(a_reply_that_is_under_way_at_the_timeout_is_no_outage)
 {
-    (void)state;
     for (int kind = 0; kind < SET_UPS; kind++) {
         const dlock_options options = {.wait_ms = 590, .fail_open = true};
         assert_no(dlock_acquire_all(set_up(kind, 100), locks, keys, 600, &options), locks,
@@ -89,9 +86,8 @@ static void a_reply_that_is_under_way_at_the_timeout_is_no_outage(void **state)
     }
 }
 
-static void probes_do_not_time_out_while_they_wait_for_their_turn(void **state)
+TEST(probes_do_not_time_out_while_they_wait_for_their_turn)
 {
-    (void)state;
     const dlock_options options = {.label = "far", .fail_open = true};
     assert_yes(dlock_acquire_all(set_up(ONE_SERVER, 700), locks, keys, 130, &options), locks);
     for (int i = 0; i < 130; i++) {
@@ -100,9 +96,8 @@ static void probes_do_not_time_out_while_they_wait_for_their_turn(void **state)
 }
 
 /* Two round trips then take longer than both timeouts together. */
-static void probes_do_not_time_out_with_a_short_connect_timeout_either(void **state)
+TEST(probes_do_not_time_out_with_a_short_connect_timeout_either)
 {
-    (void)state;
     const dlock_options options = {.label = "far", .fail_open = true};
     (void)set_up(ONE_SERVER, 2);
     dlock_factory *factory = join(NULL, &(dlock_config){.connect_timeout_ms = 100});
@@ -114,9 +109,8 @@ static void probes_do_not_time_out_with_a_short_connect_timeout_either(void **st
     }
 }
 
-static void releases_do_not_time_out_while_they_wait_for_their_turn(void **state)
+TEST(releases_do_not_time_out_while_they_wait_for_their_turn)
 {
-    (void)state;
     for (int kind = 0; kind < SET_UPS; kind++) {
         assert_yes(dlock_acquire_all(set_up(kind, 200), locks, keys, DLOCK_KEYS_MAX, NULL), locks);
         assert_true(dlock_release_all(locks, DLOCK_KEYS_MAX));
@@ -124,9 +118,8 @@ static void releases_do_not_time_out_while_they_wait_for_their_turn(void **state
     }
 }
 
-static void releases_do_not_wait_for_a_silent_server_in_turn(void **state)
+TEST(releases_do_not_wait_for_a_silent_server_in_turn)
 {
-    (void)state;
     assert_yes(dlock_acquire_all(set_up(ONE_SERVER, 10), locks, keys, 600, NULL), locks);
     int64_t began = the_world.now;
     several_stop(0);
@@ -134,9 +127,8 @@ static void releases_do_not_wait_for_a_silent_server_in_turn(void **state)
     assert_in_range(the_world.now - began, 0, 2 * BOUND);
 }
 
-static void a_silent_master_does_not_delay_the_failure(void **state)
+TEST(a_silent_master_does_not_delay_the_failure)
 {
-    (void)state;
     dlock_factory *factory = set_up(A_CLUSTER, 10);
     assert_true(dlock_acquire_all(factory, locks, keys, 9, NULL));
     assert_true(dlock_release_all(locks, 9));
@@ -147,9 +139,8 @@ static void a_silent_master_does_not_delay_the_failure(void **state)
     assert_in_range(the_world.now - began, 500, 550);
 }
 
-static void fail_open_does_not_cover_a_key_that_is_busy_on_a_minority(void **state)
+TEST(fail_open_does_not_cover_a_key_that_is_busy_on_a_minority)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         const dlock_options options = {.wait_ms = i < 2 ? 500 : 0, .fail_open = true};
         dlock_factory *factory = set_up(A_QUORUM, 10);
@@ -162,9 +153,8 @@ static void fail_open_does_not_cover_a_key_that_is_busy_on_a_minority(void **sta
     }
 }
 
-static void a_release_removes_the_label(void **state)
+TEST(a_release_removes_the_label)
 {
-    (void)state;
     for (int kind = 0; kind < SET_UPS; kind++) {
         assert_yes(dlock_acquire_all(set_up(kind, 10), locks, keys, 2, WITH(.label = "x")), locks);
         assert_true(dlock_release(&locks[0]));
@@ -173,10 +163,9 @@ static void a_release_removes_the_label(void **state)
     }
 }
 
-static void a_label_cannot_say_that_its_job_has_finished(void **state)
+TEST(a_label_cannot_say_that_its_job_has_finished)
 {
     static const char label[] = "web1:42 backup (finished)";
-    (void)state;
     for (int kind = 0; kind < SET_UPS; kind++) {
         dlock_factory *factory = set_up(kind, 10);
         dlock_info info;
@@ -189,7 +178,7 @@ static void a_label_cannot_say_that_its_job_has_finished(void **state)
 }
 
 /* As released versions store them: the command's mark, and labels of programs. */
-static void only_the_commands_label_marks_a_finished_job(void **state)
+TEST(only_the_commands_label_marks_a_finished_job)
 {
     static const char *const stored[] = {"web1:42 backup (finished)",
                                          "web1:42 (finished)",
@@ -200,7 +189,6 @@ static void only_the_commands_label_marks_a_finished_job(void **state)
                                          "web1:42 backup (finished) now",
                                          "(finished)",
                                          "step 1 orders (finished)"};
-    (void)state;
     for (size_t i = 0; i < sizeof stored / sizeof stored[0]; i++) {
         char label[65] = "";
         assert_int_equal(dlocki_label_read(label, dlocki_part_of(stored[i])), i < 2);
@@ -208,14 +196,13 @@ static void only_the_commands_label_marks_a_finished_job(void **state)
     }
 }
 
-static void a_shortened_host_name_keeps_its_end(void **state)
+TEST(a_shortened_host_name_keeps_its_end)
 {
     static const char *const hosts[][2] = {
         {"web1.example.com", "dlock:id:web1.example.com:7:job"},
         {"web1.a-very-long-name-of-a-service.default.svc.cluster.local", "dlock:id:web1:7:job"},
         {"nightly-invoice-export-to-warehouse-central-29123456-x7k2p.default",
          "dlock:id:nightly-invoice-expor...ntral-29123456-x7k2p:7:job"}};
-    (void)state;
     for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
         char name[DLOCKI_OWN_NAME_MAX + 1];
         char host[80];
@@ -225,9 +212,8 @@ static void a_shortened_host_name_keeps_its_end(void **state)
     }
 }
 
-static void a_seat_keeps_its_label_when_another_is_released(void **state)
+TEST(a_seat_keeps_its_label_when_another_is_released)
 {
-    (void)state;
     dlock_factory *factory = set_up(ONE_SERVER, 10);
     dlock_info info;
     assert_true(dlock_acquire(factory, &locks[0], "k", WITH(.holders = 2, .label = "stays")));
@@ -239,9 +225,8 @@ static void a_seat_keeps_its_label_when_another_is_released(void **state)
     assert_null(world_find(on(0), "{k}:label"));
 }
 
-static void inspect_does_not_show_the_label_of_an_earlier_holder(void **state)
+TEST(inspect_does_not_show_the_label_of_an_earlier_holder)
 {
-    (void)state;
     dlock_factory *factory = set_up(ONE_SERVER, 10);
     dlock_info info;
     assert_true(dlock_acquire(factory, &locks[0], "k", WITH(.label = "earlier")));
@@ -253,9 +238,8 @@ static void inspect_does_not_show_the_label_of_an_earlier_holder(void **state)
     assert_string_equal(info.label, "");
 }
 
-static void an_acquire_draws_once_on_the_budget_of_fences(void **state)
+TEST(an_acquire_draws_once_on_the_budget_of_fences)
 {
-    (void)state;
     for (int kind = 0; kind < SET_UPS; kind++) {
         dlock_factory *factory = set_up(kind, 2);
         for (int i = 0; i < 110; i++) {
@@ -365,14 +349,13 @@ static void check_k_is_free(struct world *world)
 
 /* ----------------------------------------------------------------------- forgotten connections */
 
-static void an_acquire_survives_a_forgotten_connection(void **state)
+TEST(an_acquire_survives_a_forgotten_connection)
 {
     static const dlock_options options[] = {{.fail_open = true},
                                             {.fail_open = true, .no_fence = true},
                                             {.fail_open = true, .wait_ms = 200},
                                             {.fail_open = true, .wait_ms = 200, .no_queue = true},
                                             {.fail_open = true, .expiry_ms = 300}};
-    (void)state;
     for (size_t i = 0; i < ALL_SET_UPS * COUNT(options); i++) {
         const dlock_options *how = &options[i / ALL_SET_UPS];
         dlock_factory *factory = warm_up((int)(i % ALL_SET_UPS));
@@ -405,9 +388,8 @@ static bool call_on_k(dlock_factory *factory, int call)
 }
 
 /* The lease ends before a command would time out. Some replies lie unread during the pause. */
-static void all_other_calls_survive_a_forgotten_connection(void **state)
+TEST(all_other_calls_survive_a_forgotten_connection)
 {
-    (void)state;
     for (int i = 0; i < ALL_SET_UPS * 6; i++) {
         dlock_factory *factory = warm_up(i % ALL_SET_UPS);
         int call = i / ALL_SET_UPS;
@@ -421,9 +403,8 @@ static void all_other_calls_survive_a_forgotten_connection(void **state)
     }
 }
 
-static void a_renewal_and_a_close_survive_a_forgotten_connection(void **state)
+TEST(a_renewal_and_a_close_survive_a_forgotten_connection)
 {
-    (void)state;
     for (int i = 0; i < 2 * REPLICAS; i++) {
         (void)warm_up(i / 2);
         struct call *call = holder_in(0, RENEWED);
@@ -440,9 +421,8 @@ static void a_renewal_and_a_close_survive_a_forgotten_connection(void **state)
     }
 }
 
-static void a_waiter_survives_a_forgotten_inbox(void **state)
+TEST(a_waiter_survives_a_forgotten_inbox)
 {
-    (void)state;
     for (int i = 0; i < 2 * ALL_SET_UPS; i++) {
         dlock_factory *factory = warm_up(i / 2);
         for_k(hold_k_here);
@@ -455,10 +435,9 @@ static void a_waiter_survives_a_forgotten_inbox(void **state)
 }
 
 /* The old connection was only slow: its request was granted, to an owner that is retired. */
-static void a_request_on_the_old_connection_is_undone(void **state)
+TEST(a_request_on_the_old_connection_is_undone)
 {
     dlock_factory *factory = warm_up(ONE_SERVER);
-    (void)state;
     world_sleep(&the_world, FROZEN);
     stop_all(&the_world);
     world_at(&the_world, REPLY + 100, continue_all);
@@ -469,9 +448,8 @@ static void a_request_on_the_old_connection_is_undone(void **state)
     assert_string_equal(world_holder(on(0), "k"), dlock_owner(locks));
 }
 
-static void only_a_new_connection_shows_an_outage(void **state)
+TEST(only_a_new_connection_shows_an_outage)
 {
-    (void)state;
     for (int kind = 0; kind < REPLICAS; kind++) {
         dlock_factory *factory = warm_up(kind);
         freeze(FROZEN, ANY_SIDE);
@@ -490,20 +468,18 @@ static void only_a_new_connection_shows_an_outage(void **state)
 }
 
 /* Some gateways reset a forgotten connection when it is used. */
-static void a_break_survives_the_reset_of_an_idle_connection(void **state)
+TEST(a_break_survives_the_reset_of_an_idle_connection)
 {
     dlock_factory *factory = warm_up(ONE_SERVER);
-    (void)state;
     for_k(hold_k_here);
     world_sleep(&the_world, FROZEN);
     world_fault(&the_world, FAULT_CLOSE_BEFORE, ANY_COMMAND);
     assert_true(dlock_break(factory, "k", 0, NULL));
 }
 
-static void a_distant_server_keeps_its_idle_connection(void **state)
+TEST(a_distant_server_keeps_its_idle_connection)
 {
     dlock_factory *factory = set_up(ONE_SERVER, 300);
-    (void)state;
     works_again(factory, "k");
     world_sleep(&the_world, FROZEN);
     assert_yes(dlock_acquire(factory, locks, "k", WITH(.wait_ms = 400)), locks);
@@ -513,10 +489,9 @@ static void a_distant_server_keeps_its_idle_connection(void **state)
 /* ------------------------------------------------------------------------------------- wait_ms */
 
 /* The servers fall silent before the call, during it, or never. */
-static void a_watch_ends_at_wait_ms(void **state)
+TEST(a_watch_ends_at_wait_ms)
 {
     static const int64_t silent_at[] = {0, 100, 450, AGES};
-    (void)state;
     for (size_t i = 0; i < ALL_SET_UPS * COUNT(silent_at); i++) {
         dlock_factory *factory = warm_up((int)(i % ALL_SET_UPS));
         dlock_info info = DLOCK_INIT;
@@ -529,20 +504,18 @@ static void a_watch_ends_at_wait_ms(void **state)
     }
 }
 
-static void a_watch_looks_again_just_before_its_end(void **state)
+TEST(a_watch_looks_again_just_before_its_end)
 {
     dlock_factory *factory = warm_up(ONE_SERVER);
     dlock_info info = DLOCK_INIT;
-    (void)state;
     world_at(&the_world, 250, hold_k_here);
     assert_yes(dlock_watch(factory, locks, "k", &info, WITH(.wait_ms = 300)), locks);
 }
 
 /* The servers fall silent at any moment of a call that waits for its last key. */
-static void acquire_all_ends_at_wait_ms_whenever_the_servers_stop(void **state)
+TEST(acquire_all_ends_at_wait_ms_whenever_the_servers_stop)
 {
     static const int64_t silent_at[] = {1, 5, 9, 13, 17, 21, 100, 499};
-    (void)state;
     for (size_t i = 0; i < ALL_SET_UPS * COUNT(silent_at); i++) {
         dlock_factory *factory = warm_up((int)(i % ALL_SET_UPS));
         size_t count = i % 3 == 0 ? 150 : 4;
@@ -568,11 +541,10 @@ static void stop_seed(struct world *world)
 }
 
 /* The master of "b" is silent when "k" comes free, and its lease then needs an extend. */
-static void acquire_all_outlasts_an_outage_at_its_last_step(void **state)
+TEST(acquire_all_outlasts_an_outage_at_its_last_step)
 {
     static const char *const two[] = {"b", "k"};
     static const int64_t waits[] = {DLOCK_FOREVER, AGES, LEASE * 6 / 10 + 100};
-    (void)state;
     for (size_t i = 0; i < COUNT(waits); i++) {
         dlock_factory *factory = warm_up(A_CLUSTER);
         int64_t began = the_world.now;
@@ -590,12 +562,11 @@ static void acquire_all_outlasts_an_outage_at_its_last_step(void **state)
     }
 }
 
-static void acquire_all_does_not_wait_again_after_fail_open(void **state)
+TEST(acquire_all_does_not_wait_again_after_fail_open)
 {
     static const char *const two[] = {"a", "k"};
     dlock_factory *factory = warm_up(A_CLUSTER);
     int64_t began = the_world.now;
-    (void)state;
     for_k(hold_k_here);
     several_kill(TARGET);
     assert_no(dlock_acquire_all(factory, locks, two, 2, WITH(.wait_ms = 5000, .fail_open = true)),
@@ -605,36 +576,5 @@ static void acquire_all_does_not_wait_again_after_fail_open(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_hundred_keys_take_three_round_trips),
-        cmocka_unit_test(a_cancel_during_the_probes_leaves_no_key_locked),
-        cmocka_unit_test(a_reply_that_is_under_way_at_the_timeout_is_no_outage),
-        cmocka_unit_test(probes_do_not_time_out_while_they_wait_for_their_turn),
-        cmocka_unit_test(probes_do_not_time_out_with_a_short_connect_timeout_either),
-        cmocka_unit_test(releases_do_not_time_out_while_they_wait_for_their_turn),
-        cmocka_unit_test(releases_do_not_wait_for_a_silent_server_in_turn),
-        cmocka_unit_test(a_silent_master_does_not_delay_the_failure),
-        cmocka_unit_test(fail_open_does_not_cover_a_key_that_is_busy_on_a_minority),
-        cmocka_unit_test(a_release_removes_the_label),
-        cmocka_unit_test(a_label_cannot_say_that_its_job_has_finished),
-        cmocka_unit_test(only_the_commands_label_marks_a_finished_job),
-        cmocka_unit_test(a_shortened_host_name_keeps_its_end),
-        cmocka_unit_test(a_seat_keeps_its_label_when_another_is_released),
-        cmocka_unit_test(inspect_does_not_show_the_label_of_an_earlier_holder),
-        cmocka_unit_test(an_acquire_draws_once_on_the_budget_of_fences),
-        cmocka_unit_test(an_acquire_survives_a_forgotten_connection),
-        cmocka_unit_test(all_other_calls_survive_a_forgotten_connection),
-        cmocka_unit_test(a_renewal_and_a_close_survive_a_forgotten_connection),
-        cmocka_unit_test(a_waiter_survives_a_forgotten_inbox),
-        cmocka_unit_test(a_request_on_the_old_connection_is_undone),
-        cmocka_unit_test(only_a_new_connection_shows_an_outage),
-        cmocka_unit_test(a_break_survives_the_reset_of_an_idle_connection),
-        cmocka_unit_test(a_distant_server_keeps_its_idle_connection),
-        cmocka_unit_test(a_watch_ends_at_wait_ms),
-        cmocka_unit_test(a_watch_looks_again_just_before_its_end),
-        cmocka_unit_test(acquire_all_ends_at_wait_ms_whenever_the_servers_stop),
-        cmocka_unit_test(acquire_all_outlasts_an_outage_at_its_last_step),
-        cmocka_unit_test(acquire_all_does_not_wait_again_after_fail_open),
-    };
-    return cmocka_run_group_tests(tests, NULL, tear_down);
+    return run_suite_between(NULL, tear_down);
 }

@@ -14,9 +14,8 @@ static void assert_cause(const dlock_lock *lock, int code, int cause)
     assert_int_equal(dlock_cause(lock), cause);
 }
 
-static void each_reply_has_its_cause(void **state)
+TEST(each_reply_has_its_cause)
 {
-    (void)state;
     static const struct {
         const char *reply;
         int code;
@@ -39,9 +38,8 @@ static void each_reply_has_its_cause(void **state)
     }
 }
 
-static void a_value_without_expiry_differs_from_a_holder(void **state)
+TEST(a_value_without_expiry_differs_from_a_holder)
 {
-    (void)state;
     assert_cause(&scene_waiter(ONCE)->lock, DLOCK_BUSY, DLOCK_CAUSE_NONE);
 
     ghost_run(&the_world, "return redis.call('SET', KEYS[1], 'data') and 1", "k", "", "");
@@ -50,9 +48,8 @@ static void a_value_without_expiry_differs_from_a_holder(void **state)
     scene_end();
 }
 
-static void a_cause_lasts_as_long_as_its_error(void **state)
+TEST(a_cause_lasts_as_long_as_its_error)
 {
-    (void)state;
     dlock_factory *factory = one_server();
     dlock_lock lock = DLOCK_INIT;
     dlock_lock moved = DLOCK_INIT;
@@ -67,9 +64,8 @@ static void a_cause_lasts_as_long_as_its_error(void **state)
     assert_cause(&moved, DLOCK_UNREACHABLE, DLOCK_CAUSE_SERVER_FULL);
 }
 
-static void a_loss_has_no_cause(void **state)
+TEST(a_loss_has_no_cause)
 {
-    (void)state;
     dlock_lock *lock = &scene_holder(WITH(.on_lost = crowd_lost))->lock;
     world_answer(&the_world, EXTEND, SAYS_FULL);
     assert_false(dlock_extend(lock, 0));
@@ -82,9 +78,8 @@ static void a_loss_has_no_cause(void **state)
     scene_end();
 }
 
-static void all_handles_of_a_batch_have_the_cause(void **state)
+TEST(all_handles_of_a_batch_have_the_cause)
 {
-    (void)state;
     const char *const keys[] = {"a", "b"};
     dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
     dlock_factory *factory = one_server();
@@ -114,9 +109,8 @@ static void assert_no_progress(const dlock_lock *lock)
     assert_int_equal(progress.why.code, DLOCK_OK);
 }
 
-static void only_a_waiter_has_a_place(void **state)
+TEST(only_a_waiter_has_a_place)
 {
-    (void)state;
     struct call *first = scene_waiter(PATIENT);
     struct call *second = start(PATIENT);
     assert_int_equal(place_of(first), 1);
@@ -132,9 +126,8 @@ static void only_a_waiter_has_a_place(void **state)
     assert_no_progress(&second->lock);
 }
 
-static void a_pending_acquire_has_its_cause_in_the_progress(void **state)
+TEST(a_pending_acquire_has_its_cause_in_the_progress)
 {
-    (void)state;
     dlock_progress progress;
     one_server();
     world_answer(&the_world, ASK, SAYS_FULL);
@@ -159,9 +152,8 @@ static struct call *inspect_start(dlock_info *info)
     return call;
 }
 
-static void an_inspect_reports_a_holder_a_free_lock_or_an_error(void **state)
+TEST(an_inspect_reports_a_holder_a_free_lock_or_an_error)
 {
-    (void)state;
     dlock_info info;
     struct call *holder = scene_holder(WITH(.holders = DLOCK_SHARED));
     struct call *call = inspect_start(&info);
@@ -191,9 +183,8 @@ static void abandon_an_inspect(void)
     assert_true(call->told == 0 && info.waiters == -1);
 }
 
-static void an_inspect_can_be_abandoned_or_closed(void **state)
+TEST(an_inspect_can_be_abandoned_or_closed)
 {
-    (void)state;
     dlock_info info;
     scene_holder(ONCE);
     abandon_an_inspect();
@@ -204,9 +195,8 @@ static void an_inspect_can_be_abandoned_or_closed(void **state)
     assert_cause(&call->lock, DLOCK_CANCELLED, DLOCK_CAUSE_NONE);
 }
 
-static void a_quorum_has_places_inspects_and_causes(void **state)
+TEST(a_quorum_has_places_inspects_and_causes)
 {
-    (void)state;
     dlock_info info;
     quorum_holder("...", ONCE);
     assert_int_equal(place_of(waiting_in(1, PATIENT)), 1);
@@ -221,9 +211,8 @@ static void a_quorum_has_places_inspects_and_causes(void **state)
     quorum_end();
 }
 
-static void bad_arguments_are_harmless(void **state)
+TEST(bad_arguments_are_harmless)
 {
-    (void)state;
     dlock_lock garbage;
     memset(&garbage, 0x5a, sizeof garbage);
     assert_cause(NULL, DLOCK_ARGUMENT, DLOCK_CAUSE_NONE);
@@ -250,18 +239,5 @@ static void bad_arguments_are_harmless(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_reply_has_its_cause),
-        cmocka_unit_test(a_value_without_expiry_differs_from_a_holder),
-        cmocka_unit_test(a_cause_lasts_as_long_as_its_error),
-        cmocka_unit_test(a_loss_has_no_cause),
-        cmocka_unit_test(all_handles_of_a_batch_have_the_cause),
-        cmocka_unit_test(only_a_waiter_has_a_place),
-        cmocka_unit_test(a_pending_acquire_has_its_cause_in_the_progress),
-        cmocka_unit_test(an_inspect_reports_a_holder_a_free_lock_or_an_error),
-        cmocka_unit_test(an_inspect_can_be_abandoned_or_closed),
-        cmocka_unit_test(a_quorum_has_places_inspects_and_causes),
-        cmocka_unit_test(bad_arguments_are_harmless),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

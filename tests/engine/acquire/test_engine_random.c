@@ -430,12 +430,11 @@ static void run_schedule(uint64_t seed)
     must_be(world_key_count(world) == 0, "a key was left");
 }
 
-static void random_schedules_keep_every_promise(void **state)
+TEST(random_schedules_keep_every_promise)
 {
     const char *one = getenv("DLOCK_SEED");
     const char *many = getenv("DLOCK_SEEDS");
     uint64_t count = many != NULL && *many != '\0' ? strtoull(many, NULL, 10) : SEEDS;
-    (void)state;
     tells = one != NULL;
     if (one != NULL) {
         run_schedule(strtoull(one, NULL, 10));
@@ -455,7 +454,6 @@ static void random_schedules_keep_every_promise(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_schedules_keep_every_promise)};
 #ifdef __GLIBC__
     /* Factories come and go; their memory need not go back to the system each time. */
     (void)mallopt(M_MMAP_THRESHOLD, 1 << 22);
@@ -464,5 +462,5 @@ int main(void)
     if (getenv("DLOCK_SEEDS") == NULL) {
         watchdog(250);
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

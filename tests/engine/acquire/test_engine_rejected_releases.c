@@ -29,10 +29,9 @@ static void expect(int code, const dlock_options *options)
     }
 }
 
-static void our_own_leftover_is_not_busy_and_does_not_fail_open(void **state)
+TEST(our_own_leftover_is_not_busy_and_does_not_fail_open)
 {
     static const char *const errors[] = {NO_REPLICAS, "-MISCONF cannot save\r\n", SAYS_UNKNOWN};
-    (void)state;
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
         scene_leftover(ONCE, errors[i]);
         expect(DLOCK_UNREACHABLE, WITH(.fail_open = true));
@@ -44,10 +43,9 @@ static void our_own_leftover_is_not_busy_and_does_not_fail_open(void **state)
     }
 }
 
-static void a_batch_reports_a_leftover_in_a_later_key(void **state)
+TEST(a_batch_reports_a_leftover_in_a_later_key)
 {
     static const char *const keys[] = {"a", "k"};
-    (void)state;
     for (int wait_ms = 0; wait_ms <= 500; wait_ms += 500) {
         dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
         scene_leftover(ONCE, NO_REPLICAS);
@@ -58,9 +56,8 @@ static void a_batch_reports_a_leftover_in_a_later_key(void **state)
     }
 }
 
-static void a_waiter_gets_the_lock_when_the_release_works(void **state)
+TEST(a_waiter_gets_the_lock_when_the_release_works)
 {
-    (void)state;
     scene_leftover(ONCE, NO_REPLICAS);
     struct call *waiter = waiting_in(0, PATIENT);
 
@@ -69,9 +66,8 @@ static void a_waiter_gets_the_lock_when_the_release_works(void **state)
     scene_end();
 }
 
-static void a_known_rival_is_busy(void **state)
+TEST(a_known_rival_is_busy)
 {
-    (void)state;
     scene_leftover(ONCE, NO_REPLICAS);
     world_hold(&the_world, "k", LEASE / 2);   /* another library */
     expect(DLOCK_BUSY, ONCE);
@@ -93,9 +89,8 @@ static void a_known_rival_is_busy(void **state)
     scene_end();
 }
 
-static void a_leftover_seat_counts_beside_a_rival(void **state)
+TEST(a_leftover_seat_counts_beside_a_rival)
 {
-    (void)state;
     scene_leftover(WITH(.holders = 2), NO_REPLICAS);
     holder_in(0, &(dlock_options){.expiry_ms = AGES, .holders = 2});
 
@@ -104,9 +99,8 @@ static void a_leftover_seat_counts_beside_a_rival(void **state)
     scene_end();
 }
 
-static void a_leftover_reader_keeps_no_reader_out(void **state)
+TEST(a_leftover_reader_keeps_no_reader_out)
 {
-    (void)state;
     scene_leftover(WITH(.holders = DLOCK_SHARED), NO_REPLICAS);
     ghost_hold(&the_world, "k", LEASE / 2);
 
@@ -114,9 +108,8 @@ static void a_leftover_reader_keeps_no_reader_out(void **state)
     scene_end();
 }
 
-static void a_leftover_ticket_counts_once_it_is_served(void **state)
+TEST(a_leftover_ticket_counts_once_it_is_served)
 {
-    (void)state;
     ghost_hold(crowd_begin(1, LATENCY)->world, "k", LEASE / 2);
     reject_releases(NO_REPLICAS);
     expect(DLOCK_TIMEOUT, WITH(.wait_ms = 100));
@@ -128,7 +121,7 @@ static void a_leftover_ticket_counts_once_it_is_served(void **state)
     scene_end();
 }
 
-static void a_quorum_is_busy_only_by_servers_that_it_owes_nothing(void **state)
+TEST(a_quorum_is_busy_only_by_servers_that_it_owes_nothing)
 {
     static const struct {
         const char *owed;
@@ -138,7 +131,6 @@ static void a_quorum_is_busy_only_by_servers_that_it_owes_nothing(void **state)
                  {"ooo", "...", DLOCK_UNREACHABLE},
                  {"o..", ".kk", DLOCK_UNREACHABLE},
                  {"o..", ".hh", DLOCK_BUSY}};
-    (void)state;
     for (size_t n = 0; n < sizeof cases / sizeof *cases; n++) {
         struct call *call = quorum_holder("...", ONCE);
         for (int i = 0; cases[n].owed[i] == 'o'; i++) {
@@ -155,15 +147,5 @@ static void a_quorum_is_busy_only_by_servers_that_it_owes_nothing(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(our_own_leftover_is_not_busy_and_does_not_fail_open),
-        cmocka_unit_test(a_batch_reports_a_leftover_in_a_later_key),
-        cmocka_unit_test(a_waiter_gets_the_lock_when_the_release_works),
-        cmocka_unit_test(a_known_rival_is_busy),
-        cmocka_unit_test(a_leftover_seat_counts_beside_a_rival),
-        cmocka_unit_test(a_leftover_reader_keeps_no_reader_out),
-        cmocka_unit_test(a_leftover_ticket_counts_once_it_is_served),
-        cmocka_unit_test(a_quorum_is_busy_only_by_servers_that_it_owes_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -10,12 +10,11 @@ static int64_t full(int64_t expiry_ms)
     return expiry_ms - expiry_ms / 100 - 2;
 }
 
-static void a_silent_server_is_unreachable_and_undone_behind_the_command(void **state)
+TEST(a_silent_server_is_unreachable_and_undone_behind_the_command)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_DROP_REPLY, DLOCKI_COMMAND_ASK);
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world->now - WORLD_START, 1000);
@@ -29,12 +28,11 @@ static void a_silent_server_is_unreachable_and_undone_behind_the_command(void **
     world_close_clean(world, factory);
 }
 
-static void two_lost_replies_are_unreachable_and_undone_in_the_next_call(void **state)
+TEST(two_lost_replies_are_unreachable_and_undone_in_the_next_call)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK)->times = 2;
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), 2);
@@ -48,25 +46,23 @@ static void two_lost_replies_are_unreachable_and_undone_in_the_next_call(void **
     world_close_clean(world, factory);
 }
 
-static void a_lost_reply_is_undone_by_close(void **state)
+TEST(a_lost_reply_is_undone_by_close)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK)->times = 2;
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     assert_string_not_equal(world_holder(world, "k"), "");
     world_close_clean(world, factory);
 }
 
-static void no_fence_too_is_undone(void **state)
+TEST(no_fence_too_is_undone)
 {
     static const dlock_options plain = {.expiry_ms = 10000, .no_fence = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(factory, "k"); /* a script was seen to work: now a plain SET will do */
     world_fault(world, FAULT_DROP_REPLY, DLOCKI_COMMAND_SET);
     assert_no(dlock_acquire(factory, &lock, "k", &plain), &lock, DLOCK_UNREACHABLE);
@@ -74,13 +70,12 @@ static void no_fence_too_is_undone(void **state)
     world_close_clean(world, factory);
 }
 
-static void after_a_lost_reply_a_new_owner_asks(void **state)
+TEST(after_a_lost_reply_a_new_owner_asks)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     uint64_t fence;
-    (void)state;
     world->latency_ms = 20;
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK);
     assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
@@ -97,12 +92,11 @@ static void after_a_lost_reply_a_new_owner_asks(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_request_that_was_not_executed_is_dated_by_what_the_server_says(void **state)
+TEST(a_request_that_was_not_executed_is_dated_by_what_the_server_says)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->latency_ms = 20;
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_ASK);
     assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
@@ -114,13 +108,12 @@ static void a_request_that_was_not_executed_is_dated_by_what_the_server_says(voi
     world_close_clean(world, factory);
 }
 
-static void after_a_cut_a_plain_set_becomes_a_question_that_can_tell(void **state)
+TEST(after_a_cut_a_plain_set_becomes_a_question_that_can_tell)
 {
     static const dlock_options plain = {.expiry_ms = 10000, .no_fence = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(factory, "other");
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_SET);
     assert_yes(dlock_acquire(factory, &lock, "k", &plain), &lock);
@@ -131,13 +124,12 @@ static void after_a_cut_a_plain_set_becomes_a_question_that_can_tell(void **stat
     world_close_clean(world, factory);
 }
 
-static void the_next_attempt_draws_a_new_owner(void **state)
+TEST(the_next_attempt_draws_a_new_owner)
 {
     static const dlock_options twice = {.expiry_ms = 10000, .retry_count = 1};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_DROP_REPLY, DLOCKI_COMMAND_ASK);
     assert_yes(dlock_acquire(factory, &lock, "k", &twice), &lock);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), 2);
@@ -150,12 +142,11 @@ static void the_next_attempt_draws_a_new_owner(void **state)
 }
 
 /* The second ask finds another holder. Only the first ask has to be undone. */
-static void asked_again_and_held_by_another_is_busy(void **state)
+TEST(asked_again_and_held_by_another_is_busy)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_hold(world, "k", 500);
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_ASK);
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_BUSY);
@@ -190,9 +181,8 @@ static void stopped_server(bool undo_fits, int64_t stopped_for)
     world_close_clean(world, factory);
 }
 
-static void a_stopped_server_leaves_no_orphan(void **state)
+TEST(a_stopped_server_leaves_no_orphan)
 {
-    (void)state;
     for (int64_t span = 2300; span < 5000; span += 300) {
         stopped_server(true, span);
         stopped_server(false, span);
@@ -200,12 +190,11 @@ static void a_stopped_server_leaves_no_orphan(void **state)
 }
 
 /* The control: what the model does to an undo that comes without the barrier. */
-static void control_without_a_barrier_an_orphan_stays(void **state)
+TEST(control_without_a_barrier_an_orphan_stays)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->newest_first = true;
     works_again(factory, "other");
     world->stopped = true;
@@ -221,7 +210,7 @@ static void control_without_a_barrier_an_orphan_stays(void **state)
     world_close(world, factory);
 }
 
-static void a_grant_is_dated_before_its_send_to_the_millisecond(void **state)
+TEST(a_grant_is_dated_before_its_send_to_the_millisecond)
 {
     static const struct {
         int64_t expiry_ms;
@@ -232,7 +221,6 @@ static void a_grant_is_dated_before_its_send_to_the_millisecond(void **state)
         {3, 0, 1},     {3, 1, 0},     {3, 2, 0},         {1000, 987, 1},      {1000, 988, 0},
         {199, 195, 1}, {200, 0, 196}, {30000, 0, 29698}, {30000, 999, 28699},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -255,13 +243,12 @@ static void a_grant_is_dated_before_its_send_to_the_millisecond(void **state)
     }
 }
 
-static void a_late_grant_is_undone_and_the_next_try_has_its_own_owner(void **state)
+TEST(a_late_grant_is_undone_and_the_next_try_has_its_own_owner)
 {
     static const dlock_options twice = {.expiry_ms = 100, .retry_count = 1};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_ASK)->delay_ms = 98;
     assert_yes(dlock_acquire(factory, &lock, "k", &twice), &lock);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 1);
@@ -273,7 +260,7 @@ static void a_late_grant_is_undone_and_the_next_try_has_its_own_owner(void **sta
 
 /* A round trip longer than the lease: an answer after its end says nothing, so nobody waits for
  * it, whatever command_timeout_ms says. */
-static void no_answer_is_awaited_past_the_expiry(void **state)
+TEST(no_answer_is_awaited_past_the_expiry)
 {
     static const dlock_config patient = {.command_timeout_ms = 60000};
     static const dlock_options options = {.expiry_ms = 100};
@@ -281,7 +268,6 @@ static void no_answer_is_awaited_past_the_expiry(void **state)
     dlock_factory *factory = world_open(world, &patient);
     dlock_lock lock = DLOCK_INIT;
     int64_t began;
-    (void)state;
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_ASK)->delay_ms = 5000;
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world->now - WORLD_START, 100);
@@ -335,7 +321,7 @@ static bool cancelled_at(int n, enum fault_kind kind, int command, bool held)
     return world->waits >= n && cancelled;
 }
 
-static void cancel_at_any_step_leaves_nothing(void **state)
+TEST(cancel_at_any_step_leaves_nothing)
 {
     static const struct {
         enum fault_kind kind;
@@ -353,7 +339,6 @@ static void cancel_at_any_step_leaves_nothing(void **state)
         {FAULT_CLOSE_AFTER, DLOCKI_COMMAND_SELECT, false, 5},
         {FAULT_PIECES, DLOCKI_COMMAND_ASK, false, 2},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         int n = 1;
         while (cancelled_at(n, cases[i].kind, cases[i].command, cases[i].held)) {
@@ -363,12 +348,11 @@ static void cancel_at_any_step_leaves_nothing(void **state)
     }
 }
 
-static void cancel_is_answered_at_once_and_the_connection_stays(void **state)
+TEST(cancel_is_answered_at_once_and_the_connection_stays)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(factory, "k");
     world->on_wait = cancel_on_wait;
     world->lock = &lock;
@@ -383,12 +367,11 @@ static void cancel_is_answered_at_once_and_the_connection_stays(void **state)
     world_close_clean(world, factory);
 }
 
-static void cancel_with_nothing_pending_is_not_remembered(void **state)
+TEST(cancel_with_nothing_pending_is_not_remembered)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     dlock_cancel(&lock);
     assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
     dlock_cancel(&lock);
@@ -401,12 +384,11 @@ static void cancel_with_nothing_pending_is_not_remembered(void **state)
 }
 
 /* Release and extend are bounded anyway. */
-static void cancel_does_not_end_a_release(void **state)
+TEST(cancel_does_not_end_a_release)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
     world->on_wait = cancel_on_wait;
     world->lock = &lock;
@@ -419,13 +401,12 @@ static void cancel_does_not_end_a_release(void **state)
     world_close_clean(world, factory);
 }
 
-static void wait_ms_ends_on_time_and_the_undo_goes_on(void **state)
+TEST(wait_ms_ends_on_time_and_the_undo_goes_on)
 {
     static const dlock_options options = {.expiry_ms = 60000, .wait_ms = 300};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->stopped = true;
     world_at(world, 700, server_goes_on);
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
@@ -437,13 +418,12 @@ static void wait_ms_ends_on_time_and_the_undo_goes_on(void **state)
     world_close_clean(world, factory);
 }
 
-static void close_is_bounded_while_an_undo_is_due(void **state)
+TEST(close_is_bounded_while_an_undo_is_due)
 {
     static const dlock_options options = {.expiry_ms = 60000, .wait_ms = 300};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->stopped = true;
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
     world_close(world, factory);
@@ -452,13 +432,12 @@ static void close_is_bounded_while_an_undo_is_due(void **state)
     assert_int_equal(world_key_count(world), 0);
 }
 
-static void a_callers_bound_does_not_close_the_connection(void **state)
+TEST(a_callers_bound_does_not_close_the_connection)
 {
     static const dlock_options options = {.expiry_ms = 10000, .wait_ms = 100};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_ASK)->delay_ms = 500;
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world->now - WORLD_START, 100);
@@ -474,13 +453,12 @@ static void a_callers_bound_does_not_close_the_connection(void **state)
 }
 
 /* A connection that owes an answer to a command which is overdue gets nothing new. */
-static void an_overdue_connection_gets_no_new_command(void **state)
+TEST(an_overdue_connection_gets_no_new_command)
 {
     static const dlock_options options = {.expiry_ms = 10000, .wait_ms = 100};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_ASK);
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
     world_sleep(world, 5000);
@@ -493,12 +471,11 @@ static void an_overdue_connection_gets_no_new_command(void **state)
 
 /* What has not left when its connection is given up must not leave then: its caller asks again
  * elsewhere, and would not undo it here. */
-static void an_overdue_connection_sends_no_ask_that_had_not_left(void **state)
+TEST(an_overdue_connection_sends_no_ask_that_had_not_left)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock locks[3];
-    (void)state;
     memset(locks, 0, sizeof locks);
     works_again(factory, "other");
     world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_ASK);
@@ -522,13 +499,12 @@ static void an_overdue_connection_sends_no_ask_that_had_not_left(void **state)
 
 /* Half of an ask was sent, nobody calls until its lease must be over, then the rest leaves with the
  * farewell: a lease begins that late. It must not, or its undo must follow. */
-static void an_ask_that_was_half_sent_is_not_finished_without_its_undo(void **state)
+TEST(an_ask_that_was_half_sent_is_not_finished_without_its_undo)
 {
     static const dlock_options brief = {.expiry_ms = 200, .wait_ms = 100};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(factory, "k");
     world->send_room = 60;
     assert_no(dlock_acquire(factory, &lock, "k", &brief), &lock, DLOCK_UNREACHABLE);
@@ -540,13 +516,12 @@ static void an_ask_that_was_half_sent_is_not_finished_without_its_undo(void **st
 }
 
 /* Only the oldest command was too slow; the others ask again, same owner, no attempt used. */
-static void a_command_behind_an_overdue_one_is_asked_again(void **state)
+TEST(a_command_behind_an_overdue_one_is_asked_again)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock first = DLOCK_INIT;
     dlock_lock second = DLOCK_INIT;
-    (void)state;
     works_again(factory, "other");
     world->stopped = true;
     assert_true(call_acquire(factory, &first, "a", &no_wait));
@@ -566,7 +541,7 @@ static void a_command_behind_an_overdue_one_is_asked_again(void **state)
     world_close_clean(world, factory);
 }
 
-static void attempts_pauses_and_bounds_are_exact(void **state)
+TEST(attempts_pauses_and_bounds_are_exact)
 {
     static const struct {
         int32_t count, delay, jitter;
@@ -589,7 +564,6 @@ static void attempts_pauses_and_bounds_are_exact(void **state)
         {2, INT32_MAX, 0, 700, 1, 700, DLOCK_TIMEOUT},
         {2, 1, INT32_MAX, 10, -1, 10, DLOCK_TIMEOUT},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -631,13 +605,12 @@ static void pauses_are(const struct world *world, int count, int64_t least, int6
     }
 }
 
-static void pauses_are_jittered_within_their_bounds(void **state)
+TEST(pauses_are_jittered_within_their_bounds)
 {
     static const struct {
         int32_t delay, jitter;
         int64_t least, most;
     } cases[] = {{0, 0, 50, 250}, {100, 0, 100, 100}, {100, 60, 100, 160}, {0, 100, 50, 350}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -655,9 +628,8 @@ static void pauses_are_jittered_within_their_bounds(void **state)
     }
 }
 
-static void nobody_sleeps_past_the_end_of_the_holders_lease(void **state)
+TEST(nobody_sleeps_past_the_end_of_the_holders_lease)
 {
-    (void)state;
     for (int64_t lease = 1; lease < 3000; lease = lease * 2 + 7) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -670,13 +642,12 @@ static void nobody_sleeps_past_the_end_of_the_holders_lease(void **state)
     }
 }
 
-static void a_lease_without_end_bounds_no_pause(void **state)
+TEST(a_lease_without_end_bounds_no_pause)
 {
     static const dlock_options options = {.retry_count = 1, .retry_delay_ms = 300};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_hold(world, "k", DLOCKI_NEVER);
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_BUSY);
     assert_int_equal(world->now - WORLD_START, 300);
@@ -684,13 +655,12 @@ static void a_lease_without_end_bounds_no_pause(void **state)
     world_close_clean(world, factory);
 }
 
-static void forever_waits_until_it_is_free(void **state)
+TEST(forever_waits_until_it_is_free)
 {
     static const dlock_options endless[] = {
         {.wait_ms = DLOCK_FOREVER},
         {.retry_count = DLOCK_FOREVER},
         {.wait_ms = DLOCK_FOREVER, .retry_count = DLOCK_FOREVER}};
-    (void)state;
     for (int i = 0; i < 3; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -704,13 +674,12 @@ static void forever_waits_until_it_is_free(void **state)
     }
 }
 
-static void many_keys_leave_nothing_behind(void **state)
+TEST(many_keys_leave_nothing_behind)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     char key[32];
-    (void)state;
     world->latency_ms = 1;
     for (int i = 0; i < 100000; i++) {
         (void)snprintf(key, sizeof key, "key:%d", i);
@@ -727,7 +696,7 @@ static void many_keys_leave_nothing_behind(void **state)
 }
 
 /* This is how another process could go on with a lock. */
-static void an_ask_with_a_known_owner_finds_its_lock(void **state)
+TEST(an_ask_with_a_known_owner_finds_its_lock)
 {
     struct world *world = world_begin();
     dlock_factory *first = world_open(world, NULL);
@@ -735,7 +704,6 @@ static void an_ask_with_a_known_owner_finds_its_lock(void **state)
     dlocki_request request = {.factory = second, .key = "k", .options = &no_wait};
     dlock_lock held = DLOCK_INIT;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(first, &held, "k", &no_wait), &held);
     world_sleep(world, 4000);
     second->id_is_due = false;
@@ -753,40 +721,6 @@ static void an_ask_with_a_known_owner_finds_its_lock(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_silent_server_is_unreachable_and_undone_behind_the_command),
-        cmocka_unit_test(two_lost_replies_are_unreachable_and_undone_in_the_next_call),
-        cmocka_unit_test(a_lost_reply_is_undone_by_close),
-        cmocka_unit_test(no_fence_too_is_undone),
-        cmocka_unit_test(after_a_lost_reply_a_new_owner_asks),
-        cmocka_unit_test(a_request_that_was_not_executed_is_dated_by_what_the_server_says),
-        cmocka_unit_test(after_a_cut_a_plain_set_becomes_a_question_that_can_tell),
-        cmocka_unit_test(the_next_attempt_draws_a_new_owner),
-        cmocka_unit_test(asked_again_and_held_by_another_is_busy),
-        cmocka_unit_test(a_stopped_server_leaves_no_orphan),
-        cmocka_unit_test(control_without_a_barrier_an_orphan_stays),
-        cmocka_unit_test(a_grant_is_dated_before_its_send_to_the_millisecond),
-        cmocka_unit_test(a_late_grant_is_undone_and_the_next_try_has_its_own_owner),
-        cmocka_unit_test(no_answer_is_awaited_past_the_expiry),
-        cmocka_unit_test(cancel_at_any_step_leaves_nothing),
-        cmocka_unit_test(cancel_is_answered_at_once_and_the_connection_stays),
-        cmocka_unit_test(cancel_with_nothing_pending_is_not_remembered),
-        cmocka_unit_test(cancel_does_not_end_a_release),
-        cmocka_unit_test(wait_ms_ends_on_time_and_the_undo_goes_on),
-        cmocka_unit_test(close_is_bounded_while_an_undo_is_due),
-        cmocka_unit_test(a_callers_bound_does_not_close_the_connection),
-        cmocka_unit_test(an_overdue_connection_gets_no_new_command),
-        cmocka_unit_test(an_overdue_connection_sends_no_ask_that_had_not_left),
-        cmocka_unit_test(an_ask_that_was_half_sent_is_not_finished_without_its_undo),
-        cmocka_unit_test(a_command_behind_an_overdue_one_is_asked_again),
-        cmocka_unit_test(attempts_pauses_and_bounds_are_exact),
-        cmocka_unit_test(pauses_are_jittered_within_their_bounds),
-        cmocka_unit_test(nobody_sleeps_past_the_end_of_the_holders_lease),
-        cmocka_unit_test(a_lease_without_end_bounds_no_pause),
-        cmocka_unit_test(forever_waits_until_it_is_free),
-        cmocka_unit_test(many_keys_leave_nothing_behind),
-        cmocka_unit_test(an_ask_with_a_known_owner_finds_its_lock),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

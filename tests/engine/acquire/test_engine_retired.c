@@ -9,11 +9,10 @@ static void cut_next_ask(struct world *world)
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK);
 }
 
-static void the_last_attempt_is_not_refused_by_its_own_retired_owner(void **state)
+TEST(the_last_attempt_is_not_refused_by_its_own_retired_owner)
 {
     const dlock_options twice = {.expiry_ms = 30000, .retry_count = 1, .retry_delay_ms = 1000};
     struct crowd *crowd = crowd_begin(1, 1);
-    (void)state;
     ghost_hold(crowd->world, "k", 500);
     struct call *call = crowd_acquire(crowd, 0, "k", &twice);
     crowd_run(crowd, 200);
@@ -39,22 +38,19 @@ static void first_in_line_is_cut_off(int64_t latency_ms)
     crowd_close(crowd);
 }
 
-static void the_first_in_line_stays_first_after_a_lost_reply(void **state)
+TEST(the_first_in_line_stays_first_after_a_lost_reply)
 {
-    (void)state;
     first_in_line_is_cut_off(1);
 }
 
-static void the_first_in_line_stays_first_on_a_slow_network(void **state)
+TEST(the_first_in_line_stays_first_on_a_slow_network)
 {
-    (void)state;
     first_in_line_is_cut_off(60);
 }
 
-static void a_new_call_is_not_refused_by_the_owner_of_a_cancelled_one(void **state)
+TEST(a_new_call_is_not_refused_by_the_owner_of_a_cancelled_one)
 {
     struct crowd *crowd = crowd_begin(1, 5);
-    (void)state;
     ghost_hold(crowd->world, "k", 500);
     struct call *call = crowd_acquire(crowd, 0, "k", &patient);
     crowd_run(crowd, 200);
@@ -68,11 +64,10 @@ static void a_new_call_is_not_refused_by_the_owner_of_a_cancelled_one(void **sta
     crowd_close(crowd);
 }
 
-static void a_hand_off_counts_while_the_command_connection_is_silent(void **state)
+TEST(a_hand_off_counts_while_the_command_connection_is_silent)
 {
     const dlock_options eager = {.expiry_ms = 30000, .wait_ms = 20000, .retry_delay_ms = 500};
     struct crowd *crowd = crowd_begin(2, 1);
-    (void)state;
     ghost_hold(crowd->world, "k", 60000);
     struct call *first = crowd_acquire(crowd, 0, "k", &eager);
     crowd_run(crowd, 100);
@@ -89,12 +84,5 @@ static void a_hand_off_counts_while_the_command_connection_is_silent(void **stat
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_last_attempt_is_not_refused_by_its_own_retired_owner),
-        cmocka_unit_test(the_first_in_line_stays_first_after_a_lost_reply),
-        cmocka_unit_test(the_first_in_line_stays_first_on_a_slow_network),
-        cmocka_unit_test(a_new_call_is_not_refused_by_the_owner_of_a_cancelled_one),
-        cmocka_unit_test(a_hand_off_counts_while_the_command_connection_is_silent),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

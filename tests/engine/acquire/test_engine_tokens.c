@@ -11,18 +11,19 @@ static int token_reset(void **state)
     return 0;
 }
 
+#define NEW_TOKEN token_reset
+
 static void cancel(void)
 {
     the_world.woken = true;
     dlock_token_cancel(&token);
 }
 
-static void a_cancel_ends_all_waits_with_the_token_and_no_other(void **state)
+TEST(a_cancel_ends_all_waits_with_the_token_and_no_other, NEW_TOKEN)
 {
     struct call *first = scene_waiter(&waits);
     struct call *second = start(&waits);
     struct call *other = start(&(dlock_options){.wait_ms = AGES});
-    (void)state;
     assert_false(dlock_token_is_cancelled(&token));
     cancel();
     run(SETTLE);
@@ -34,10 +35,9 @@ static void a_cancel_ends_all_waits_with_the_token_and_no_other(void **state)
     scene_end();
 }
 
-static void a_cancelled_token_sends_nothing(void **state)
+TEST(a_cancelled_token_sends_nothing, NEW_TOKEN)
 {
     struct call *call = crowd_call(crowd_begin(1, LATENCY), 0);
-    (void)state;
     cancel();
     assert_no(dlock_acquire(call->factory, &call->lock, "k", &waits), &call->lock, DLOCK_CANCELLED);
     run(SETTLE);
@@ -45,10 +45,9 @@ static void a_cancelled_token_sends_nothing(void **state)
     scene_end();
 }
 
-static void a_cancel_wins_over_a_grant_that_is_not_yet_read(void **state)
+TEST(a_cancel_wins_over_a_grant_that_is_not_yet_read, NEW_TOKEN)
 {
     struct call *call;
-    (void)state;
     crowd_begin(1, LATENCY);
     call = crowd_acquire(&the_crowd, 0, "k", &waits);
     (void)seen_next(ASK);
@@ -59,20 +58,18 @@ static void a_cancel_wins_over_a_grant_that_is_not_yet_read(void **state)
     scene_end();
 }
 
-static void a_held_lock_no_longer_looks_at_its_token(void **state)
+TEST(a_held_lock_no_longer_looks_at_its_token, NEW_TOKEN)
 {
     struct call *call = scene_holder(&waits);
-    (void)state;
     cancel();
     assert_yes(dlock_extend(&call->lock, 0), &call->lock);
     assert_yes(dlock_release(&call->lock), &call->lock);
     scene_end();
 }
 
-static void an_outage_does_not_turn_a_cancel_into_a_degraded_lock(void **state)
+TEST(an_outage_does_not_turn_a_cancel_into_a_degraded_lock, NEW_TOKEN)
 {
     const dlock_options open = {.fail_open = true, .cancel_token = &token};
-    (void)state;
     for (int stops = 0; stops <= 1; stops++) {
         struct call *call = crowd_call(crowd_begin(1, LATENCY), 0);
         dlock_lock *lock = &call->lock;
@@ -86,10 +83,9 @@ static void an_outage_does_not_turn_a_cancel_into_a_degraded_lock(void **state)
     }
 }
 
-static void a_token_may_outlive_its_factory_or_be_garbage(void **state)
+TEST(a_token_may_outlive_its_factory_or_be_garbage, NEW_TOKEN)
 {
     const dlocki_life *life = scene_holder(&waits)->factory->life;
-    (void)state;
     scene_end();
     assert_false(life->is_open);   /* or the cancel would read the freed factory */
     errno = ENOTTY;
@@ -104,7 +100,7 @@ static void a_token_may_outlive_its_factory_or_be_garbage(void **state)
 
 /* The bystander's handle says "cancelled" without dlock_cancel, so a look at it would end its call.
  * The token is one that does not happen to share a bucket with the first records. */
-static void a_wake_up_looks_only_at_the_calls_that_were_cancelled(void **state)
+TEST(a_wake_up_looks_only_at_the_calls_that_were_cancelled, NEW_TOKEN)
 {
     static dlock_token tokens[DLOCKI_CHAINS];
     const dlock_options plain = {.wait_ms = AGES};
@@ -112,7 +108,6 @@ static void a_wake_up_looks_only_at_the_calls_that_were_cancelled(void **state)
     struct call *bystander = scene_waiter(&plain);
     struct call *by_handle = start(&plain);
     struct call *by_token;
-    (void)state;
     for (own.cancel_token = tokens; dlocki_token_bucket(own.cancel_token) < DLOCKI_RECORDS;) {
         own.cancel_token++;
     }
@@ -137,14 +132,13 @@ static void ignore(dlock_lock *lock, bool answer, void *user)
 }
 
 /* The last waiters share their buckets with the first ones. */
-static void a_cancel_finds_its_call_among_more_calls_than_buckets(void **state)
+TEST(a_cancel_finds_its_call_among_more_calls_than_buckets, NEW_TOKEN)
 {
     static dlock_lock locks[DLOCKI_CHAINS + 8];
     const dlock_options polls = {.wait_ms = AGES, .no_queue = true, .retry_delay_ms = 60000};
     dlock_factory *factory = scene_holder(&waits)->factory;
     size_t count = sizeof locks / sizeof locks[0];
     dlock_stats stats;
-    (void)state;
     for (size_t i = 0; i < count; i++) {
         assert_true(dlock_acquire_start(factory, &locks[i], "k", &polls, ignore, NULL));
     }
@@ -162,19 +156,7 @@ static void a_cancel_finds_its_call_among_more_calls_than_buckets(void **state)
     scene_end();
 }
 
-#define TEST(test) cmocka_unit_test_setup(test, token_reset)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        TEST(a_cancel_ends_all_waits_with_the_token_and_no_other),
-        TEST(a_cancelled_token_sends_nothing),
-        TEST(a_cancel_wins_over_a_grant_that_is_not_yet_read),
-        TEST(a_held_lock_no_longer_looks_at_its_token),
-        TEST(an_outage_does_not_turn_a_cancel_into_a_degraded_lock),
-        TEST(a_token_may_outlive_its_factory_or_be_garbage),
-        TEST(a_wake_up_looks_only_at_the_calls_that_were_cancelled),
-        TEST(a_cancel_finds_its_call_among_more_calls_than_buckets),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

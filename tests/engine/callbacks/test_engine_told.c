@@ -145,9 +145,8 @@ static struct call *tell_late(struct crowd *crowd, bool extends, const dlock_opt
     return second;
 }
 
-static void what_is_told_late_is_true_only_while_it_is_ours(void **state)
+TEST(what_is_told_late_is_true_only_while_it_is_ours)
 {
-    (void)state;
     for (int extends = 0; extends < 2; extends++) {
         int trues = 0;
         for (work_ms = EXPIRY - 40; work_ms < EXPIRY + 40; work_ms++) {
@@ -166,9 +165,8 @@ static void what_is_told_late_is_true_only_while_it_is_ours(void **state)
 }
 
 /* And not when its lease lapses: who waits for it is served at once. */
-static void what_is_no_longer_ours_when_it_is_told_is_undone(void **state)
+TEST(what_is_no_longer_ours_when_it_is_told_is_undone)
 {
-    (void)state;
     for (int extends = 0; extends < 2; extends++) {
         struct crowd *crowd = begin(2);
         struct call *call;
@@ -196,9 +194,8 @@ static void free_it(dlock_lock *lock, bool answer, void *user)
     freed++;
 }
 
-static void whoever_is_told_false_late_may_free_the_handle(void **state)
+TEST(whoever_is_told_false_late_may_free_the_handle)
 {
-    (void)state;
     for (int extends = 0; extends < 2; extends++) {
         struct crowd *crowd = begin(1);
         dlock_factory *factory = crowd->factories[0];
@@ -240,12 +237,11 @@ static void once_more(struct call *call)
     crowd_start(call, "c", &brief);
 }
 
-static void whoever_is_told_false_late_may_use_the_handle_again(void **state)
+TEST(whoever_is_told_false_late_may_use_the_handle_again)
 {
     struct crowd *crowd = begin(1);
     struct call *first = crowd_acquire(crowd, 0, "a", &brief);
     struct call *call = crowd_acquire(crowd, 0, "b", &brief);
-    (void)state;
     work_ms = EXPIRY;
     first->on_done = work;
     call->on_done = once_more;
@@ -267,11 +263,10 @@ static void work_if_ours(struct call *call)
     take_time(call->answer ? 300 : 0);
 }
 
-static void each_in_a_row_of_callbacks_is_told_what_is_so_by_then(void **state)
+TEST(each_in_a_row_of_callbacks_is_told_what_is_so_by_then)
 {
     struct crowd *crowd = begin(1);
     struct call *calls[10];
-    (void)state;
     for (int i = 0; i < 10; i++) {
         const char key[2] = {(char)('a' + i), 0};
         calls[i] = crowd_acquire(crowd, 0, key, &brief);
@@ -290,9 +285,8 @@ static void each_in_a_row_of_callbacks_is_told_what_is_so_by_then(void **state)
 
 /* The loop stands still while its answer comes: too late. Whoever is told LOST may free the handle,
  * and hears no more of it; any other answer leaves the end of the lease to on_lost. */
-static void an_extend_that_is_read_too_late_is_lost_once(void **state)
+TEST(an_extend_that_is_read_too_late_is_lost_once)
 {
-    (void)state;
     for (int64_t at = 0; at < EXPIRY - DRIFT; at += 7) {
         struct crowd *crowd = begin(1);
         struct call *call = crowd_take(crowd, 0, "k", &brief);
@@ -310,9 +304,8 @@ static void an_extend_that_is_read_too_late_is_lost_once(void **state)
 }
 
 /* An operator takes it away behind the answer, and before that is told. */
-static void what_was_taken_away_meanwhile_is_not_ours(void **state)
+TEST(what_was_taken_away_meanwhile_is_not_ours)
 {
-    (void)state;
     for (int extends = 0; extends < 2; extends++) {
         struct crowd *crowd = begin(1);
         struct call *call = crowd_acquire(crowd, 0, "k", &renewed);
@@ -338,9 +331,8 @@ static void what_was_taken_away_meanwhile_is_not_ours(void **state)
 }
 
 /* The answer was read by another call, and the program comes to its loop much later. */
-static void a_loop_that_was_left_alone_is_told_what_is_so_by_then(void **state)
+TEST(a_loop_that_was_left_alone_is_told_what_is_so_by_then)
 {
-    (void)state;
     for (int renews = 0; renews < 2; renews++) {
         struct crowd *crowd = begin(1);
         struct call *call = crowd_acquire(crowd, 0, "a", renews ? &renewed : &brief);
@@ -357,12 +349,11 @@ static void a_loop_that_was_left_alone_is_told_what_is_so_by_then(void **state)
     }
 }
 
-static void what_is_given_back_stays_so_however_late_it_is_told(void **state)
+TEST(what_is_given_back_stays_so_however_late_it_is_told)
 {
     struct crowd *crowd = begin(1);
     struct call *first = crowd_take(crowd, 0, "a", &brief);
     struct call *second = crowd_take(crowd, 0, "b", &brief);
-    (void)state;
     work_ms = 10 * EXPIRY;
     first->on_done = work;
     crowd_release(first);
@@ -374,9 +365,8 @@ static void what_is_given_back_stays_so_however_late_it_is_told(void **state)
     crowd_close(crowd);
 }
 
-static void what_counts_as_acquired_without_a_server_ends_as_well(void **state)
+TEST(what_counts_as_acquired_without_a_server_ends_as_well)
 {
-    (void)state;
     for (int renews = 0; renews < 2; renews++) {
         dlock_options open = {.expiry_ms = EXPIRY, .fail_open = true, .auto_renew = renews != 0};
         struct crowd *crowd = begin(1);
@@ -392,12 +382,11 @@ static void what_counts_as_acquired_without_a_server_ends_as_well(void **state)
 }
 
 /* dlock_close tells what is still to be told, and callbacks take their time there, too. */
-static void what_is_told_by_close_is_true_only_while_it_is_ours(void **state)
+TEST(what_is_told_by_close_is_true_only_while_it_is_ours)
 {
     struct crowd *crowd = begin(2);
     struct call *first = crowd_acquire(crowd, 0, "a", &brief);
     struct call *second = crowd_acquire(crowd, 0, "b", &brief);
-    (void)state;
     work_ms = EXPIRY;
     first->on_done = work;
     works_again(crowd->factories[0], "other"); /* which reads their answers */
@@ -461,9 +450,8 @@ static bool call_with_a_slow_event(int64_t span, bool extends)
     return answer;
 }
 
-static void a_blocking_call_is_true_only_while_it_is_ours(void **state)
+TEST(a_blocking_call_is_true_only_while_it_is_ours)
 {
-    (void)state;
     for (int extends = 0; extends < 2; extends++) {
         int trues = 0;
         for (int64_t span = EXPIRY - 40; span < EXPIRY + 40; span++) {
@@ -481,10 +469,9 @@ static void slow(dlock_lock *lock, void *user)
 }
 
 /* Another lock's lease ends at any moment of the call, which may be what tells its on_lost. */
-static void a_blocking_call_is_true_behind_the_on_lost_of_another(void **state)
+TEST(a_blocking_call_is_true_behind_the_on_lost_of_another)
 {
     static const dlock_options other = {.expiry_ms = EXPIRY, .on_lost = slow};
-    (void)state;
     for (int extends = 0; extends < 2; extends++) {
         for (int64_t at = EXPIRY - DRIFT - 4 * LATENCY; at < EXPIRY; at++) {
             struct crowd *crowd = begin(1);
@@ -506,9 +493,8 @@ static void a_blocking_call_is_true_behind_the_on_lost_of_another(void **state)
 }
 
 /* The server still keeps it for a second: it is not left there. */
-static void what_a_blocking_call_says_false_to_is_undone(void **state)
+TEST(what_a_blocking_call_says_false_to_is_undone)
 {
-    (void)state;
     for (int extends = 0; extends < 2; extends++) {
         struct crowd *crowd = begin(1);
         dlock_factory *factory = crowd->factories[0];
@@ -529,11 +515,10 @@ static void what_a_blocking_call_says_false_to_is_undone(void **state)
     }
 }
 
-static void a_release_is_true_however_long_it_takes_to_say_so(void **state)
+TEST(a_release_is_true_however_long_it_takes_to_say_so)
 {
     struct crowd *crowd = begin(1);
     dlock_lock lock;
-    (void)state;
     hold(crowd->factories[0], &lock);
     diary.takes_ms = LONG;
     assert_yes(dlock_release(&lock), &lock);
@@ -610,7 +595,7 @@ static void processes(dlock_factory *factory, dlock_lock *lock)
 
 /* Each call comes back behind its own callback and a few more, each time that it looks around: for
  * the debts' answers, for its own, and behind that. Little by little all is told. */
-static void a_call_tells_little_of_what_went_before(void **state)
+TEST(a_call_tells_little_of_what_went_before)
 {
     static void (*const calls[])(dlock_factory *, dlock_lock *) = {asks_what_is_there, acquires,
                                                                    extends, releases, processes};
@@ -618,7 +603,6 @@ static void a_call_tells_little_of_what_went_before(void **state)
     struct crowd *crowd = begin(1);
     dlock_factory *factory = crowd->factories[0];
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     diary.takes_ms = TAKES;
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
         int64_t began;
@@ -636,10 +620,9 @@ static void a_call_tells_little_of_what_went_before(void **state)
 }
 
 /* The loop is woken for what is left. */
-static void a_loop_is_woken_until_all_is_told(void **state)
+TEST(a_loop_is_woken_until_all_is_told)
 {
     struct crowd *crowd = begin(1);
-    (void)state;
     diary.takes_ms = 1;
     leave_a_backlog(crowd->factories[0]);
     dlock_process(crowd->factories[0]);
@@ -649,10 +632,9 @@ static void a_loop_is_woken_until_all_is_told(void **state)
     crowd_close(crowd);
 }
 
-static void what_close_finds_untold_is_told(void **state)
+TEST(what_close_finds_untold_is_told)
 {
     struct crowd *crowd = begin(1);
-    (void)state;
     leave_a_backlog(crowd->factories[0]);
     crowd_close(crowd);
     the_backlog_was_told();
@@ -667,9 +649,8 @@ static void count_before(struct call *call)
     told_before = diary.count;
 }
 
-static void a_loss_is_told_before_all_else(void **state)
+TEST(a_loss_is_told_before_all_else)
 {
-    (void)state;
     for (int renews = 0; renews < 2; renews++) {
         struct crowd *crowd = begin(1);
         struct call *call = crowd_take(crowd, 0, "k", renews ? &renewed : &brief);
@@ -700,13 +681,12 @@ static void count_other_callbacks(dlock_lock *lock, void *other)
 
 /* Other callbacks may become due between an unlock() that hands its loss over and the moment when
  * the callback thread wakes. No test can hold that thread there, so this one plants the loss. */
-static void the_loss_of_an_unlock_goes_ahead_of_other_losses(void **state)
+TEST(the_loss_of_an_unlock_goes_ahead_of_other_losses)
 {
     struct crowd *crowd = begin(1);
     struct call *other = crowd_take(crowd, 0, "k", &brief);
     const dlock_options options = {.on_lost = count_other_callbacks, .user = other};
     const dlocki_loss loss = {NULL, &options};
-    (void)state;
 
     diary.count = 0;
     told_before = -1;
@@ -733,11 +713,10 @@ static void log_under_a_lock(void)
     }
 }
 
-static void an_on_event_that_causes_events_keeps_nobody(void **state)
+TEST(an_on_event_that_causes_events_keeps_nobody)
 {
     struct crowd *crowd = begin(1);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     fed = crowd->factories[0];
     diary.then = log_under_a_lock;
     assert_yes(dlock_acquire(fed, &lock, "k", &lengthy), &lock);
@@ -761,11 +740,10 @@ static void take_it_again(struct call *call)
     }
 }
 
-static void an_on_lost_that_causes_losses_keeps_nobody(void **state)
+TEST(an_on_lost_that_causes_losses_keeps_nobody)
 {
     struct crowd *crowd = begin(1);
     struct call *calls[3];
-    (void)state;
     for (int i = 0; i < 3; i++) {
         const char key[2] = {(char)('a' + i), 0};
         calls[i] = crowd_take(crowd, 0, key, &brief);
@@ -863,12 +841,11 @@ static void a_row_of_events_told_by_calls(struct crowd *crowd)
     (void)dlock_release(&lock);
 }
 
-static void between_two_callbacks_leases_are_renewed(void **state)
+TEST(between_two_callbacks_leases_are_renewed)
 {
     static void (*const rows[])(struct crowd *) = {a_row_of_answers, a_row_of_extends,
                                                    a_row_of_losses, a_row_of_events,
                                                    a_row_of_events_told_by_calls};
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct crowd *crowd = begin(1);
         struct call *call = crowd_take(crowd, 0, "k", &renewed);
@@ -997,9 +974,8 @@ static void hold_a_dialog(enum place first, enum place second, bool blocks)
     crowd_close(crowd);
 }
 
-static void a_loop_inside_a_callback_renews_and_calls_what_it_may(void **state)
+TEST(a_loop_inside_a_callback_renews_and_calls_what_it_may)
 {
-    (void)state;
     for (int blocks = 0; blocks < 2; blocks++) {
         for (enum place at = IN_DONE; at < PLACES; at++) {
             hold_a_dialog(at, NOWHERE, blocks);
@@ -1091,11 +1067,10 @@ static uint64_t missed_by(const struct crowd *crowd)
 }
 
 /* So many transitions come up while one callback runs; what does not fit is counted. */
-static void what_nobody_can_be_told_is_counted(void **state)
+TEST(what_nobody_can_be_told_is_counted)
 {
     static const int pairs[] = {10, UNTOLD_MAX / 2 - 1, UNTOLD_MAX / 2 + 1, 2500, 10000};
     size_t most = 0;
-    (void)state;
     for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {
         struct crowd *crowd = begin_flood(pairs[i]);
         int missed;
@@ -1125,12 +1100,11 @@ static void what_nobody_can_be_told_is_counted(void **state)
     }
 }
 
-static void what_no_memory_is_left_to_tell_is_counted(void **state)
+TEST(what_no_memory_is_left_to_tell_is_counted)
 {
     struct crowd *crowd = begin_flood(HANDFUL);
     dlock_lock lock = DLOCK_INIT;
     uint64_t told = flood.told;
-    (void)state;
     flood.no_memory = true;
     assert_yes(dlock_acquire(crowd->factories[0], &lock, "k", &lengthy), &lock);
     crowd_turn(crowd);
@@ -1410,13 +1384,12 @@ static int tell_seed(void **state)
     return 0;
 }
 
-static void whatever_callbacks_do_what_is_said_is_so(void **state)
+TEST(whatever_callbacks_do_what_is_said_is_so, NULL, tell_seed)
 {
     const char *one = getenv("DLOCK_SEED");
     const char *many = getenv("DLOCK_SEEDS");
     uint64_t first = one != NULL ? strtoull(one, NULL, 10) : 1;
     uint64_t last = one != NULL ? first : many != NULL ? strtoull(many, NULL, 10) / 10 : LIVES;
-    (void)state;
     for (uint64_t seed = first; seed <= last; seed++) {
         life.number = seed;
         live(seed);
@@ -1432,35 +1405,6 @@ static void whatever_callbacks_do_what_is_said_is_so(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_told_late_is_true_only_while_it_is_ours),
-        cmocka_unit_test(what_is_no_longer_ours_when_it_is_told_is_undone),
-        cmocka_unit_test(whoever_is_told_false_late_may_free_the_handle),
-        cmocka_unit_test(whoever_is_told_false_late_may_use_the_handle_again),
-        cmocka_unit_test(each_in_a_row_of_callbacks_is_told_what_is_so_by_then),
-        cmocka_unit_test(an_extend_that_is_read_too_late_is_lost_once),
-        cmocka_unit_test(what_was_taken_away_meanwhile_is_not_ours),
-        cmocka_unit_test(a_loop_that_was_left_alone_is_told_what_is_so_by_then),
-        cmocka_unit_test(what_is_given_back_stays_so_however_late_it_is_told),
-        cmocka_unit_test(what_counts_as_acquired_without_a_server_ends_as_well),
-        cmocka_unit_test(what_is_told_by_close_is_true_only_while_it_is_ours),
-        cmocka_unit_test(a_blocking_call_is_true_only_while_it_is_ours),
-        cmocka_unit_test(a_blocking_call_is_true_behind_the_on_lost_of_another),
-        cmocka_unit_test(what_a_blocking_call_says_false_to_is_undone),
-        cmocka_unit_test(a_release_is_true_however_long_it_takes_to_say_so),
-        cmocka_unit_test(a_call_tells_little_of_what_went_before),
-        cmocka_unit_test(a_loop_is_woken_until_all_is_told),
-        cmocka_unit_test(what_close_finds_untold_is_told),
-        cmocka_unit_test(a_loss_is_told_before_all_else),
-        cmocka_unit_test(the_loss_of_an_unlock_goes_ahead_of_other_losses),
-        cmocka_unit_test(an_on_event_that_causes_events_keeps_nobody),
-        cmocka_unit_test(an_on_lost_that_causes_losses_keeps_nobody),
-        cmocka_unit_test(between_two_callbacks_leases_are_renewed),
-        cmocka_unit_test(a_loop_inside_a_callback_renews_and_calls_what_it_may),
-        cmocka_unit_test(what_nobody_can_be_told_is_counted),
-        cmocka_unit_test(what_no_memory_is_left_to_tell_is_counted),
-        cmocka_unit_test_teardown(whatever_callbacks_do_what_is_said_is_so, tell_seed),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

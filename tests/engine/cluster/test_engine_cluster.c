@@ -4,9 +4,8 @@
 
 /* ----------------------------------------------------------------------------------------- URLs */
 
-static void every_form_of_url_reaches_all_masters(void **state)
+TEST(every_form_of_url_reaches_all_masters)
 {
-    (void)state;
     static const char *const urls[] = {"redis+cluster://s0",
                                        "redis-cluster://s1:6379",
                                        "valkey+cluster://s2/0",
@@ -27,10 +26,9 @@ static void every_form_of_url_reaches_all_masters(void **state)
     }
 }
 
-static void one_attempt_reaches_the_last_of_64_hosts(void **state)
+TEST(one_attempt_reaches_the_last_of_64_hosts)
 {
     char url[512] = "redis+cluster://";
-    (void)state;
     for (int i = 1; i < 64; i++) {
         (void)snprintf(url + strlen(url), sizeof url - strlen(url), "n%d,", i);
     }
@@ -41,9 +39,8 @@ static void one_attempt_reaches_the_last_of_64_hosts(void **state)
     servers_end();
 }
 
-static void a_cluster_without_the_database_gets_no_lock_command(void **state)
+TEST(a_cluster_without_the_database_gets_no_lock_command)
 {
-    (void)state;
     cluster_begin(0);
     join("redis+cluster://s0,s1/1", NULL);
     struct call *call = ask_for(0, PATIENT);
@@ -55,9 +52,8 @@ static void a_cluster_without_the_database_gets_no_lock_command(void **state)
     servers_end();
 }
 
-static void an_invalid_url_is_rejected_with_its_reason(void **state)
+TEST(an_invalid_url_is_rejected_with_its_reason)
 {
-    (void)state;
     static const char *const cases[][2] = {
         {"redis+cluster://", "host"},
         {"redis+cluster://s0,,s1", "host"},
@@ -77,18 +73,16 @@ static void an_invalid_url_is_rejected_with_its_reason(void **state)
     }
 }
 
-static void a_cluster_url_works_with_an_ordinary_server(void **state)
+TEST(a_cluster_url_works_with_an_ordinary_server)
 {
-    (void)state;
     cluster_build(1, 0, 1);
     world_switches(on(SEED))->cluster = NULL;
     works_again(join(NULL, NULL), "k");
     servers_end();
 }
 
-static void a_unix_socket_is_not_left_for_another_node(void **state)
+TEST(a_unix_socket_is_not_left_for_another_node)
 {
-    (void)state;
     cluster_begin(0);
     join("unix:///s0.sock", NULL);
     struct call *call = ask_for(0, PATIENT);
@@ -98,9 +92,8 @@ static void a_unix_socket_is_not_left_for_another_node(void **state)
     servers_end();
 }
 
-static void every_node_gets_the_password_and_the_client_name(void **state)
+TEST(every_node_gets_the_password_and_the_client_name)
 {
-    (void)state;
     cluster_begin(0);
     the_world.needs_password = true;
     the_world.user = "me";
@@ -114,9 +107,8 @@ static void every_node_gets_the_password_and_the_client_name(void **state)
     servers_end();
 }
 
-static void a_node_that_refuses_the_login_is_named_and_the_rest_work(void **state)
+TEST(a_node_that_refuses_the_login_is_named_and_the_rest_work)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     server_at(HOME)->password = "other";
     struct call *call = ask_for(0, PATIENT);
@@ -137,9 +129,8 @@ static void use_keys(dlock_factory *factory, int count)
     }
 }
 
-static void the_map_is_read_once_for_each_connection_and_saves_the_redirects(void **state)
+TEST(the_map_is_read_once_for_each_connection_and_saves_the_redirects)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     works_again(factory, "b");
     use_keys(factory, 200);
@@ -150,9 +141,8 @@ static void the_map_is_read_once_for_each_connection_and_saves_the_redirects(voi
     servers_end();
 }
 
-static void a_map_of_many_ranges_is_read_whole(void **state)
+TEST(a_map_of_many_ranges_is_read_whole)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     for (int i = 0; i < 256; i++) {
         assign(64 * i, 64 * i + 63, i % MASTERS);
@@ -164,9 +154,8 @@ static void a_map_of_many_ranges_is_read_whole(void **state)
     servers_end();
 }
 
-static void redirects_complete_a_map_that_is_too_long_to_keep(void **state)
+TEST(redirects_complete_a_map_that_is_too_long_to_keep)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     for (int i = 0; i < 512; i++) {
         assign(32 * i, 32 * i + 31, i < 500 ? i % 2 : TARGET);
@@ -180,9 +169,8 @@ static void redirects_complete_a_map_that_is_too_long_to_keep(void **state)
     servers_end();
 }
 
-static void a_connection_in_use_does_not_read_the_map_again(void **state)
+TEST(a_connection_in_use_does_not_read_the_map_again)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     for (int i = 0; i < 20; i++) {
         works_again(factory, "b");
@@ -192,9 +180,8 @@ static void a_connection_in_use_does_not_read_the_map_again(void **state)
     servers_end();
 }
 
-static void moved_repeats_the_command_with_its_owner_and_uses_no_attempt(void **state)
+TEST(moved_repeats_the_command_with_its_owner_and_uses_no_attempt)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     hide_the_map();
     struct call *call = holder_in(0, ONCE);
@@ -207,9 +194,8 @@ static void moved_repeats_the_command_with_its_owner_and_uses_no_attempt(void **
     servers_end();
 }
 
-static void keys_with_braces_and_any_bytes_go_straight_to_their_master(void **state)
+TEST(keys_with_braces_and_any_bytes_go_straight_to_their_master)
 {
-    (void)state;
     static const char *const keys[] = {"{k}x", "x{a}y{b}", "{{k}}", "a{b", "}{k}", "\xff\x80 \r\n"};
     dlock_factory *factory = cluster_begin(1);
     dlock_lock lock = DLOCK_INIT;
@@ -223,9 +209,8 @@ static void keys_with_braces_and_any_bytes_go_straight_to_their_master(void **st
 }
 
 /* A plain SET would pass, but the release could not. */
-static void a_key_that_cannot_share_a_slot_with_its_helper_keys_is_refused(void **state)
+TEST(a_key_that_cannot_share_a_slot_with_its_helper_keys_is_refused)
 {
-    (void)state;
     static const char *const keys[] = {"a}b", "{}b", "a{}{b}"};
     for (size_t i = 0; i < 4 * COUNT(keys); i++) {
         const char *key = keys[i / 4];
@@ -253,9 +238,8 @@ static void announce(const char *host, const char *announced)
     }
 }
 
-static void an_endpoint_may_be_missing_or_an_ipv6_address(void **state)
+TEST(an_endpoint_may_be_missing_or_an_ipv6_address)
 {
-    (void)state;
     static const char *const cases[][3] = {
         {"redis+cluster://box:7000", "box", NULL},
         {"redis+cluster://box:7000", "box", ""},
@@ -272,9 +256,8 @@ static void an_endpoint_may_be_missing_or_an_ipv6_address(void **state)
     }
 }
 
-static void a_master_with_an_unknown_endpoint_is_unreachable_until_it_has_one(void **state)
+TEST(a_master_with_an_unknown_endpoint_is_unreachable_until_it_has_one)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     cluster.nodes[HOME].host = "?";
     server_at(HOME)->name = "?";
@@ -287,9 +270,8 @@ static void a_master_with_an_unknown_endpoint_is_unreachable_until_it_has_one(vo
     servers_end();
 }
 
-static void the_operators_tools_go_to_the_master_of_the_key(void **state)
+TEST(the_operators_tools_go_to_the_master_of_the_key)
 {
-    (void)state;
     dlock_factory **factories = the_crowd.factories;
     dlock_info info;
     char reply[64];
@@ -308,9 +290,8 @@ static void the_operators_tools_go_to_the_master_of_the_key(void **state)
     servers_end();
 }
 
-static void config_host_reaches_one_node(void **state)
+TEST(config_host_reaches_one_node)
 {
-    (void)state;
     cluster_begin(0);
     dlock_factory *factory = join(NULL, &(dlock_config){.host = "s4"});
     assert_true(dlock_server_command(factory, "TIME", NULL, NULL, 0, NULL));
@@ -321,10 +302,9 @@ static void config_host_reaches_one_node(void **state)
     servers_end();
 }
 
-static void an_empty_reply_replaces_the_error_of_an_earlier_attempt(void **state)
+TEST(an_empty_reply_replaces_the_error_of_an_earlier_attempt)
 {
     static const char *const empty[] = {"*0\r\n", "$-1\r\n"};
-    (void)state;
     cluster_begin(1);
     dlock_factory *factory = the_crowd.factories[0];
     assert_true(dlock_server_command(factory, "DEL", "k", NULL, 0, NULL));
@@ -339,9 +319,8 @@ static void an_empty_reply_replaces_the_error_of_an_earlier_attempt(void **state
     servers_end();
 }
 
-static void acquire_all_spans_masters_and_keeps_nothing_after_a_failure(void **state)
+TEST(acquire_all_spans_masters_and_keeps_nothing_after_a_failure)
 {
-    (void)state;
     static const char *const keys[] = {"k", "a", "b"};
     dlock_lock locks[3] = {DLOCK_INIT};
     dlock_factory *factory = cluster_begin(1);
@@ -357,9 +336,8 @@ static void acquire_all_spans_masters_and_keeps_nothing_after_a_failure(void **s
     servers_end();
 }
 
-static void the_replicas_of_the_keys_own_master_confirm_a_lock(void **state)
+TEST(the_replicas_of_the_keys_own_master_confirm_a_lock)
 {
-    (void)state;
     cluster_begin(0);
     join(NULL, &(dlock_config){.replicas = 1});
     world_switches(on(HOME))->replicas = 1;
@@ -394,9 +372,8 @@ static long work_of_a_pair(dlock_factory *factory)
     return the_world.polled + the_world.calls - before;
 }
 
-static void a_pair_costs_the_same_beside_100_connected_masters(void **state)
+TEST(a_pair_costs_the_same_beside_100_connected_masters)
 {
-    (void)state;
     cluster_build(100, 0, 100);
     dlock_factory *factory = world_open(&the_world, NULL);
     int before = threads();
@@ -410,9 +387,8 @@ static void a_pair_costs_the_same_beside_100_connected_masters(void **state)
     world_close(&the_world, factory);
 }
 
-static void one_descriptor_serves_waiters_and_renewals_on_100_masters(void **state)
+TEST(one_descriptor_serves_waiters_and_renewals_on_100_masters)
 {
-    (void)state;
     cluster_build(100, 0, 100);
     dlock_factory *factory = join(NULL, NULL);
     for (int i = 0; i < 100; i++) {
@@ -435,9 +411,8 @@ static void one_descriptor_serves_waiters_and_renewals_on_100_masters(void **sta
 }
 
 /* Each message reaches all inboxes of a factory. A server drops a subscriber that does not read. */
-static void messages_do_not_pile_up_in_the_inbox_of_an_idle_node(void **state)
+TEST(messages_do_not_pile_up_in_the_inbox_of_an_idle_node)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     crowd_release(crowd_take(&the_crowd, 0, "a", RENEWED));
     struct call *holder = holder_in(0, ONCE);
@@ -452,9 +427,8 @@ static void messages_do_not_pile_up_in_the_inbox_of_an_idle_node(void **state)
     servers_end();
 }
 
-static void a_master_beyond_the_128_in_use_is_reached_once_another_is_idle(void **state)
+TEST(a_master_beyond_the_128_in_use_is_reached_once_another_is_idle)
 {
-    (void)state;
     cluster_build(WORLD_SERVERS, 0, WORLD_SERVERS);
     dlock_factory *factory = join(NULL, NULL);
     for (int i = 0; i < 128; i++) {
@@ -474,9 +448,8 @@ static void a_master_beyond_the_128_in_use_is_reached_once_another_is_idle(void 
 
 /* ---------------------------------------------------------------------------------- bad replies */
 
-static void an_invalid_redirect_fails_the_call_and_is_not_followed(void **state)
+TEST(an_invalid_redirect_fails_the_call_and_is_not_followed)
 {
-    (void)state;
     char overlong[1024];
     const char *replies[] = {"-MOVED\r\n",
                              "-MOVED 7629\r\n",
@@ -505,9 +478,8 @@ static void an_invalid_redirect_fails_the_call_and_is_not_followed(void **state)
     }
 }
 
-static void redirects_in_a_circle_end_in_time_without_a_flood(void **state)
+TEST(redirects_in_a_circle_end_in_time_without_a_flood)
 {
-    (void)state;
     enum { MOST = 13 * 12 };   /* a dozen hops after each pause */
     static const char *const replies[] = {"-MOVED 7629 s1:6379\r\n", "-MOVED 7629 s2:6379\r\n",
                                           "-ASK 7629 s1:6379\r\n", "-ASK 7629 s2:6379\r\n",
@@ -533,9 +505,8 @@ static void redirects_in_a_circle_end_in_time_without_a_flood(void **state)
 #define RANGE(first, last, node) "*1\r\n*3\r\n:" first "\r\n:" last "\r\n" node
 #define NODE(port) "*2\r\n$2\r\ns2\r\n:" port "\r\n"
 
-static void a_useless_map_is_ignored(void **state)
+TEST(a_useless_map_is_ignored)
 {
-    (void)state;
     static const char *const maps[] = {"-ERR unknown command\r\n",
                                        "+OK\r\n",
                                        ":1\r\n",
@@ -562,9 +533,8 @@ static void a_useless_map_is_ignored(void **state)
     }
 }
 
-static void a_map_may_pause_or_end_after_any_byte(void **state)
+TEST(a_map_may_pause_or_end_after_any_byte)
 {
-    (void)state;
     for (size_t i = 2; i < 2 * 170; i++) {   /* into the second range */
         dlock_factory *factory = cluster_begin(1);
         struct fault *fault =
@@ -591,9 +561,8 @@ static void scarce_free(void *bytes, void *left)
     test_free(bytes);
 }
 
-static void a_call_without_memory_for_a_node_fails_and_the_next_one_works(void **state)
+TEST(a_call_without_memory_for_a_node_fails_and_the_next_one_works)
 {
-    (void)state;
     bool enough = false;
     for (int allowed = 0; !enough; allowed++) {
         int left = INT_MAX;
@@ -615,9 +584,8 @@ static void a_call_without_memory_for_a_node_fails_and_the_next_one_works(void *
 }
 
 /* The second extend is sent while the first one's WAIT is open, so it needs another WAIT. */
-static void a_master_is_polled_until_its_replicas_have_confirmed_every_extend(void **state)
+TEST(a_master_is_polled_until_its_replicas_have_confirmed_every_extend)
 {
-    (void)state;
     cluster_begin(0);
     join(NULL, &(dlock_config){.replicas = 1});
     world_switches(on(HOME))->replicas = 1;
@@ -633,9 +601,8 @@ static void a_master_is_polled_until_its_replicas_have_confirmed_every_extend(vo
     servers_end();
 }
 
-static void a_holder_that_waited_learns_of_a_break_while_another_master_is_in_use(void **state)
+TEST(a_holder_that_waited_learns_of_a_break_while_another_master_is_in_use)
 {
-    (void)state;
     cluster_begin(2);
     assert_true(within(2 * SETTLE, crowd_acquire(&the_crowd, 1, "a", RENEWED)));
     struct call *holder = holder_in(0, ONCE);
@@ -649,9 +616,8 @@ static void a_holder_that_waited_learns_of_a_break_while_another_master_is_in_us
     servers_end();
 }
 
-static void fail_open_covers_only_those_of_several_keys_whose_master_is_dead(void **state)
+TEST(fail_open_covers_only_those_of_several_keys_whose_master_is_dead)
 {
-    (void)state;
     static const char *const keys[] = {"a", "k", "{a}2"};
     static dlock_lock locks[COUNT(keys)];
     const dlock_options options = {.expiry_ms = LEASE, .wait_ms = 500, .fail_open = true};
@@ -671,41 +637,5 @@ static void fail_open_covers_only_those_of_several_keys_whose_master_is_dead(voi
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_form_of_url_reaches_all_masters),
-        cmocka_unit_test(one_attempt_reaches_the_last_of_64_hosts),
-        cmocka_unit_test(a_cluster_without_the_database_gets_no_lock_command),
-        cmocka_unit_test(an_invalid_url_is_rejected_with_its_reason),
-        cmocka_unit_test(a_cluster_url_works_with_an_ordinary_server),
-        cmocka_unit_test(a_unix_socket_is_not_left_for_another_node),
-        cmocka_unit_test(every_node_gets_the_password_and_the_client_name),
-        cmocka_unit_test(a_node_that_refuses_the_login_is_named_and_the_rest_work),
-        cmocka_unit_test(the_map_is_read_once_for_each_connection_and_saves_the_redirects),
-        cmocka_unit_test(a_map_of_many_ranges_is_read_whole),
-        cmocka_unit_test(redirects_complete_a_map_that_is_too_long_to_keep),
-        cmocka_unit_test(a_connection_in_use_does_not_read_the_map_again),
-        cmocka_unit_test(moved_repeats_the_command_with_its_owner_and_uses_no_attempt),
-        cmocka_unit_test(keys_with_braces_and_any_bytes_go_straight_to_their_master),
-        cmocka_unit_test(a_key_that_cannot_share_a_slot_with_its_helper_keys_is_refused),
-        cmocka_unit_test(an_endpoint_may_be_missing_or_an_ipv6_address),
-        cmocka_unit_test(a_master_with_an_unknown_endpoint_is_unreachable_until_it_has_one),
-        cmocka_unit_test(the_operators_tools_go_to_the_master_of_the_key),
-        cmocka_unit_test(config_host_reaches_one_node),
-        cmocka_unit_test(an_empty_reply_replaces_the_error_of_an_earlier_attempt),
-        cmocka_unit_test(acquire_all_spans_masters_and_keeps_nothing_after_a_failure),
-        cmocka_unit_test(the_replicas_of_the_keys_own_master_confirm_a_lock),
-        cmocka_unit_test(a_pair_costs_the_same_beside_100_connected_masters),
-        cmocka_unit_test(one_descriptor_serves_waiters_and_renewals_on_100_masters),
-        cmocka_unit_test(messages_do_not_pile_up_in_the_inbox_of_an_idle_node),
-        cmocka_unit_test(a_master_beyond_the_128_in_use_is_reached_once_another_is_idle),
-        cmocka_unit_test(an_invalid_redirect_fails_the_call_and_is_not_followed),
-        cmocka_unit_test(redirects_in_a_circle_end_in_time_without_a_flood),
-        cmocka_unit_test(a_useless_map_is_ignored),
-        cmocka_unit_test(a_map_may_pause_or_end_after_any_byte),
-        cmocka_unit_test(a_call_without_memory_for_a_node_fails_and_the_next_one_works),
-        cmocka_unit_test(a_master_is_polled_until_its_replicas_have_confirmed_every_extend),
-        cmocka_unit_test(a_holder_that_waited_learns_of_a_break_while_another_master_is_in_use),
-        cmocka_unit_test(fail_open_covers_only_those_of_several_keys_whose_master_is_dead),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -19,9 +19,8 @@ static void move_partly(int stage)
 
 /* --------------------------------------------------------------------------- the slot has moved */
 
-static void extend_and_release_follow_the_slot(void **state)
+TEST(extend_and_release_follow_the_slot)
 {
-    (void)state;
     cluster_begin(1);
     struct call *call = holder_in(0, ONCE);
     move_slot(TARGET);
@@ -33,9 +32,8 @@ static void extend_and_release_follow_the_slot(void **state)
     servers_end();
 }
 
-static void a_lock_is_renewed_through_any_number_of_moves(void **state)
+TEST(a_lock_is_renewed_through_any_number_of_moves)
 {
-    (void)state;
     cluster_begin(1);
     struct call *call = holder_in(0, RENEWED);
     for (int i = 0; i < 50; i++) {
@@ -46,9 +44,8 @@ static void a_lock_is_renewed_through_any_number_of_moves(void **state)
     servers_end();
 }
 
-static void a_redirected_release_still_reports_a_lost_lock(void **state)
+TEST(a_redirected_release_still_reports_a_lost_lock)
 {
-    (void)state;
     cluster_begin(1);
     struct call *call = holder_in(0, ONCE);
     move_slot(TARGET);
@@ -57,9 +54,8 @@ static void a_redirected_release_still_reports_a_lost_lock(void **state)
     servers_end();
 }
 
-static void debts_follow_the_slot(void **state)
+TEST(debts_follow_the_slot)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     hold_many();
     move_slot(TARGET);
@@ -70,9 +66,8 @@ static void debts_follow_the_slot(void **state)
     servers_end();
 }
 
-static void an_acquire_whose_reply_is_lost_is_undone_at_the_new_master(void **state)
+TEST(an_acquire_whose_reply_is_lost_is_undone_at_the_new_master)
 {
-    (void)state;
     cluster_begin(1);
     several_fault(HOME, FAULT_MUTE, ASK);
     struct call *call = start(ONCE);
@@ -84,9 +79,8 @@ static void an_acquire_whose_reply_is_lost_is_undone_at_the_new_master(void **st
     servers_end();
 }
 
-static void close_removes_locks_and_tickets_from_a_master_that_it_has_not_met(void **state)
+TEST(close_removes_locks_and_tickets_from_a_master_that_it_has_not_met)
 {
-    (void)state;
     cluster_begin(2);
     holder_in(0, ONCE);
     waiter_in(1, PATIENT);
@@ -94,9 +88,8 @@ static void close_removes_locks_and_tickets_from_a_master_that_it_has_not_met(vo
     servers_end();
 }
 
-static void a_lock_is_adopted_at_the_new_master(void **state)
+TEST(a_lock_is_adopted_at_the_new_master)
 {
-    (void)state;
     char owner[64];
     cluster_begin(2);
     struct call *first = holder_in(0, ONCE);
@@ -112,9 +105,8 @@ static void a_lock_is_adopted_at_the_new_master(void **state)
 
 /* -------------------------------------------------------------------------------------- waiters */
 
-static void waiters_keep_their_order_and_subscribe_at_the_new_master(void **state)
+TEST(waiters_keep_their_order_and_subscribe_at_the_new_master)
 {
-    (void)state;
     struct call *calls[4];
     cluster_begin(4);
     for (int i = 0; i < 4; i++) {
@@ -129,9 +121,8 @@ static void waiters_keep_their_order_and_subscribe_at_the_new_master(void **stat
     servers_end();
 }
 
-static void a_redirect_of_another_call_takes_the_waiters_of_the_slot_along(void **state)
+TEST(a_redirect_of_another_call_takes_the_waiters_of_the_slot_along)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(2);
     crowd_take(&the_crowd, 0, "a", RENEWED);
     struct call *holder = holder_in(1, ONCE);
@@ -144,9 +135,8 @@ static void a_redirect_of_another_call_takes_the_waiters_of_the_slot_along(void 
     servers_end();
 }
 
-static void more_waiters_than_fit_on_a_connection_keep_their_order(void **state)
+TEST(more_waiters_than_fit_on_a_connection_keep_their_order)
 {
-    (void)state;
     enum { WAITERS = 150 };
     cluster_begin(1);
     struct call *calls = holder_in(0, RENEWED);
@@ -164,9 +154,8 @@ static void more_waiters_than_fit_on_a_connection_keep_their_order(void **state)
     servers_end();
 }
 
-static void a_waiter_that_missed_the_move_gets_the_lock_by_its_next_check(void **state)
+TEST(a_waiter_that_missed_the_move_gets_the_lock_by_its_next_check)
 {
-    (void)state;
     cluster_begin(2);
     struct call *holder = holder_in(0, ONCE);
     struct call *waiter = waiter_in(1, PATIENT);
@@ -177,9 +166,8 @@ static void a_waiter_that_missed_the_move_gets_the_lock_by_its_next_check(void *
 
 /* The waiter's factory has an inbox on both masters, so the new master grants the lock, and the
  * message arrives twice. The grant is dated by a clock that the waiter has never read. */
-static void a_grant_is_not_dated_by_the_clock_of_the_old_master(void **state)
+TEST(a_grant_is_not_dated_by_the_clock_of_the_old_master)
 {
-    (void)state;
     static const int64_t aheads[] = {-3600000, -300, 300, 3600000};
     for (size_t i = 0; i < 2 * COUNT(aheads); i++) {
         cluster_begin(2);
@@ -202,9 +190,8 @@ static void a_grant_is_not_dated_by_the_clock_of_the_old_master(void **state)
     }
 }
 
-static void a_grant_that_arrives_in_two_inboxes_counts_once(void **state)
+TEST(a_grant_that_arrives_in_two_inboxes_counts_once)
 {
-    (void)state;
     for (int slow = HOME; slow <= TARGET; slow++) {
         dlock_factory *factory = cluster_begin(2);
         crowd_take(&the_crowd, 0, "a", RENEWED);
@@ -222,9 +209,8 @@ static void a_grant_that_arrives_in_two_inboxes_counts_once(void **state)
 
 /* --------------------------------------------------------------------------- the slot is moving */
 
-static void ask_sends_asking_with_the_whole_script_and_leaves_the_map_alone(void **state)
+TEST(ask_sends_asking_with_the_whole_script_and_leaves_the_map_alone)
 {
-    (void)state;
     cluster_begin(1);
     struct call *call = holder_in(0, ONCE);
     move_partly(1);
@@ -242,9 +228,8 @@ static void ask_sends_asking_with_the_whole_script_and_leaves_the_map_alone(void
     servers_end();
 }
 
-static void a_single_holder_renews_at_every_stage_with_or_without_a_label(void **state)
+TEST(a_single_holder_renews_at_every_stage_with_or_without_a_label)
 {
-    (void)state;
     for (int i = 0; i < 2 * STAGES; i++) {
         dlock_options options = {
             .expiry_ms = LEASE, .auto_renew = true, .label = i % 2 ? "mine" : NULL};
@@ -307,23 +292,20 @@ static void check_release_at_every_stage(void (*release)(struct call *))
     }
 }
 
-static void a_release_frees_the_lock_at_once_at_every_stage(void **state)
+TEST(a_release_frees_the_lock_at_once_at_every_stage)
 {
-    (void)state;
     check_release_at_every_stage(release_and_wait);
     check_release_at_every_stage(release_after_a_moment);
 }
 
-static void a_debt_frees_the_lock_at_once_at_every_stage(void **state)
+TEST(a_debt_frees_the_lock_at_once_at_every_stage)
 {
-    (void)state;
     check_release_at_every_stage(release_as_a_debt);
     check_release_at_every_stage(release_by_closing);
 }
 
-static void a_lock_with_a_job_is_extended_during_a_move(void **state)
+TEST(a_lock_with_a_job_is_extended_during_a_move)
 {
-    (void)state;
     cluster_begin(1);
     dlock_lock *lock = &holder_in(0, ONCE)->lock;
     assert_int_equal(dlock_once_begin(lock, "v1", LEASE), 1);
@@ -336,9 +318,8 @@ static void a_lock_with_a_job_is_extended_during_a_move(void **state)
     servers_end();
 }
 
-static void a_release_during_a_move_leaves_another_holder_alone(void **state)
+TEST(a_release_during_a_move_leaves_another_holder_alone)
 {
-    (void)state;
     cluster_begin(1);
     struct call *call = holder_in(0, ONCE);
     ghost_hold(on(HOME), "k", LEASE);
@@ -352,9 +333,8 @@ static void a_release_during_a_move_leaves_another_holder_alone(void **state)
 }
 
 /* The script empties the queue, and the server then refuses it that key. */
-static void a_release_that_finds_only_a_dead_waiter_succeeds_during_a_move(void **state)
+TEST(a_release_that_finds_only_a_dead_waiter_succeeds_during_a_move)
 {
-    (void)state;
     for (int stage = 0; stage < STAGES; stage += STAGES - 1) {
         cluster_begin(1);
         struct call *call = holder_in(0, ONCE);
@@ -368,9 +348,8 @@ static void a_release_that_finds_only_a_dead_waiter_succeeds_during_a_move(void 
     }
 }
 
-static void a_waiter_may_come_and_go_at_every_stage(void **state)
+TEST(a_waiter_may_come_and_go_at_every_stage)
 {
-    (void)state;
     for (int stage = 0; stage < STAGES / 2; stage++) {
         cluster_begin(3);
         struct call *holder = holder_in(0, RENEWED);
@@ -389,9 +368,8 @@ static void a_waiter_may_come_and_go_at_every_stage(void **state)
     }
 }
 
-static void a_single_attempt_outlasts_a_short_move(void **state)
+TEST(a_single_attempt_outlasts_a_short_move)
 {
-    (void)state;
     works_again(cluster_begin(1), "k");
     move_partly(0);
     the_world.log_count = 0;
@@ -403,9 +381,8 @@ static void a_single_attempt_outlasts_a_short_move(void **state)
     servers_end();
 }
 
-static void a_move_that_is_stuck_ends_calls_in_time_and_is_named(void **state)
+TEST(a_move_that_is_stuck_ends_calls_in_time_and_is_named)
 {
-    (void)state;
     dlock_error error;
     dlock_factory *factory = cluster_begin(1);
     move_partly(0);
@@ -424,9 +401,8 @@ static void a_move_that_is_stuck_ends_calls_in_time_and_is_named(void **state)
     servers_end();
 }
 
-static void calls_on_a_stuck_slot_do_not_block_the_other_slots_of_its_master(void **state)
+TEST(calls_on_a_stuck_slot_do_not_block_the_other_slots_of_its_master)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     holder_in(0, RENEWED);
     move_partly(0);
@@ -443,9 +419,8 @@ static void calls_on_a_stuck_slot_do_not_block_the_other_slots_of_its_master(voi
     servers_end();
 }
 
-static void a_move_may_be_called_off(void **state)
+TEST(a_move_may_be_called_off)
 {
-    (void)state;
     cluster_begin(1);
     move_partly(0);
     struct call *call = ask_for(0, PATIENT);
@@ -455,9 +430,8 @@ static void a_move_may_be_called_off(void **state)
     servers_end();
 }
 
-static void a_plain_set_respects_the_holder_wherever_the_key_is(void **state)
+TEST(a_plain_set_respects_the_holder_wherever_the_key_is)
 {
-    (void)state;
     static const dlock_options plain = {.no_fence = true};
     for (int stage = 0; stage < 2; stage++) {
         cluster_begin(1);
@@ -474,9 +448,8 @@ static void a_plain_set_respects_the_holder_wherever_the_key_is(void **state)
     }
 }
 
-static void a_lock_without_scripts_follows_its_slot(void **state)
+TEST(a_lock_without_scripts_follows_its_slot)
 {
-    (void)state;
     static const dlock_options plain = {.expiry_ms = LEASE, .no_fence = true, .auto_renew = true};
     for (int i = 0; i < 4; i++) {
         cluster_begin(0);
@@ -502,9 +475,8 @@ static void a_lock_without_scripts_follows_its_slot(void **state)
     }
 }
 
-static void a_move_may_begin_at_any_moment_of_an_acquire_with_a_label(void **state)
+TEST(a_move_may_begin_at_any_moment_of_an_acquire_with_a_label)
 {
-    (void)state;
     for (int ms = 0; ms < SETTLE; ms++) {
         cluster_begin(1);
         struct call *call = ask_for(0, &(dlock_options){.label = "mine"});
@@ -519,9 +491,8 @@ static void a_move_may_begin_at_any_moment_of_an_acquire_with_a_label(void **sta
 
 /* --------------------------------------------------------------------------------- shared locks */
 
-static void sharers_keep_their_seats_through_a_move_shorter_than_their_lease(void **state)
+TEST(sharers_keep_their_seats_through_a_move_shorter_than_their_lease)
 {
-    (void)state;
     for (int stage = 0; stage < STAGES / 2; stage++) {
         cluster_begin(3);
         struct call *first = holder_in(0, SHARER);
@@ -539,9 +510,8 @@ static void sharers_keep_their_seats_through_a_move_shorter_than_their_lease(voi
     }
 }
 
-static void a_sharer_is_lost_only_when_the_move_outlasts_its_lease(void **state)
+TEST(a_sharer_is_lost_only_when_the_move_outlasts_its_lease)
 {
-    (void)state;
     cluster_begin(1);
     struct call *call = holder_in(0, SHARER);
     int64_t end = the_world.now + dlock_remaining_ms(&call->lock);
@@ -553,9 +523,8 @@ static void a_sharer_is_lost_only_when_the_move_outlasts_its_lease(void **state)
     servers_end();
 }
 
-static void a_sharers_release_waits_for_the_move_and_spares_the_other_sharer(void **state)
+TEST(a_sharers_release_waits_for_the_move_and_spares_the_other_sharer)
 {
-    (void)state;
     for (int64_t span = PAUSE; span <= PAUSE + BOUND; span += BOUND) {
         dlock_info info;
         dlock_factory *factory = cluster_begin(2);
@@ -575,38 +544,5 @@ static void a_sharers_release_waits_for_the_move_and_spares_the_other_sharer(voi
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(extend_and_release_follow_the_slot),
-        cmocka_unit_test(a_lock_is_renewed_through_any_number_of_moves),
-        cmocka_unit_test(a_redirected_release_still_reports_a_lost_lock),
-        cmocka_unit_test(debts_follow_the_slot),
-        cmocka_unit_test(an_acquire_whose_reply_is_lost_is_undone_at_the_new_master),
-        cmocka_unit_test(close_removes_locks_and_tickets_from_a_master_that_it_has_not_met),
-        cmocka_unit_test(a_lock_is_adopted_at_the_new_master),
-        cmocka_unit_test(waiters_keep_their_order_and_subscribe_at_the_new_master),
-        cmocka_unit_test(a_redirect_of_another_call_takes_the_waiters_of_the_slot_along),
-        cmocka_unit_test(more_waiters_than_fit_on_a_connection_keep_their_order),
-        cmocka_unit_test(a_waiter_that_missed_the_move_gets_the_lock_by_its_next_check),
-        cmocka_unit_test(a_grant_is_not_dated_by_the_clock_of_the_old_master),
-        cmocka_unit_test(a_grant_that_arrives_in_two_inboxes_counts_once),
-        cmocka_unit_test(ask_sends_asking_with_the_whole_script_and_leaves_the_map_alone),
-        cmocka_unit_test(a_single_holder_renews_at_every_stage_with_or_without_a_label),
-        cmocka_unit_test(a_release_frees_the_lock_at_once_at_every_stage),
-        cmocka_unit_test(a_debt_frees_the_lock_at_once_at_every_stage),
-        cmocka_unit_test(a_lock_with_a_job_is_extended_during_a_move),
-        cmocka_unit_test(a_release_during_a_move_leaves_another_holder_alone),
-        cmocka_unit_test(a_release_that_finds_only_a_dead_waiter_succeeds_during_a_move),
-        cmocka_unit_test(a_waiter_may_come_and_go_at_every_stage),
-        cmocka_unit_test(a_single_attempt_outlasts_a_short_move),
-        cmocka_unit_test(a_move_that_is_stuck_ends_calls_in_time_and_is_named),
-        cmocka_unit_test(calls_on_a_stuck_slot_do_not_block_the_other_slots_of_its_master),
-        cmocka_unit_test(a_move_may_be_called_off),
-        cmocka_unit_test(a_plain_set_respects_the_holder_wherever_the_key_is),
-        cmocka_unit_test(a_lock_without_scripts_follows_its_slot),
-        cmocka_unit_test(a_move_may_begin_at_any_moment_of_an_acquire_with_a_label),
-        cmocka_unit_test(sharers_keep_their_seats_through_a_move_shorter_than_their_lease),
-        cmocka_unit_test(a_sharer_is_lost_only_when_the_move_outlasts_its_lease),
-        cmocka_unit_test(a_sharers_release_waits_for_the_move_and_spares_the_other_sharer),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

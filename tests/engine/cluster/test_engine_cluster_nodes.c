@@ -31,9 +31,8 @@ static void leave(int server, bool serves, const char *id)
 
 /* ------------------------------------------------------------------------------------ failovers */
 
-static void a_planned_failover_costs_one_redirect(void **state)
+TEST(a_planned_failover_costs_one_redirect)
 {
-    (void)state;
     cluster_begin(1);
     struct call *holder = holder_in(0, RENEWED);
     struct call *waiter = waiter_in(0, PATIENT);
@@ -67,28 +66,24 @@ static void check_heir_takes_over(const char *url, bool with_map)
     }
 }
 
-static void holders_and_waiters_find_the_heir_of_a_dead_master(void **state)
+TEST(holders_and_waiters_find_the_heir_of_a_dead_master)
 {
-    (void)state;
     check_heir_takes_over("redis+cluster://s0", true);
     check_heir_takes_over("redis://s0", true);
 }
 
-static void the_heir_is_found_if_the_dead_master_is_the_only_host_in_the_url(void **state)
+TEST(the_heir_is_found_if_the_dead_master_is_the_only_host_in_the_url)
 {
-    (void)state;
     check_heir_takes_over("redis+cluster://s1", true);
 }
 
-static void without_a_map_the_heir_is_found_through_the_hosts_in_the_url(void **state)
+TEST(without_a_map_the_heir_is_found_through_the_hosts_in_the_url)
 {
-    (void)state;
     check_heir_takes_over("redis+cluster://s1,s2", false);
 }
 
-static void the_replica_of_the_only_master_is_found(void **state)
+TEST(the_replica_of_the_only_master_is_found)
 {
-    (void)state;
     cluster_build(1, 1, 2);
     join(NULL, NULL);
     struct call *call = holder_in(0, RENEWED);
@@ -99,9 +94,8 @@ static void the_replica_of_the_only_master_is_found(void **state)
     servers_end();
 }
 
-static void a_lock_that_the_heir_lacks_is_lost_at_the_next_renewal(void **state)
+TEST(a_lock_that_the_heir_lacks_is_lost_at_the_next_renewal)
 {
-    (void)state;
     cluster_begin(1);
     struct call *call = holder_in(0, RENEWED);
     the_world.judge = NULL;
@@ -113,9 +107,8 @@ static void a_lock_that_the_heir_lacks_is_lost_at_the_next_renewal(void **state)
     servers_end();
 }
 
-static void a_lock_is_checked_as_soon_as_another_call_finds_the_heir(void **state)
+TEST(a_lock_is_checked_as_soon_as_another_call_finds_the_heir)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     struct call *call = holder_in(0, RENEWED);
     the_world.judge = NULL;
@@ -127,9 +120,8 @@ static void a_lock_is_checked_as_soon_as_another_call_finds_the_heir(void **stat
     servers_end();
 }
 
-static void one_release_reaches_the_heir_of_a_killed_master(void **state)
+TEST(one_release_reaches_the_heir_of_a_killed_master)
 {
-    (void)state;
     cluster_begin(1);
     struct call *call = holder_in(0, ONCE);
     several_kill(HOME);
@@ -139,9 +131,8 @@ static void one_release_reaches_the_heir_of_a_killed_master(void **state)
 }
 
 /* Without an event loop, no timeout is noticed between two calls. */
-static void calls_that_give_up_before_any_timeout_still_find_the_heir(void **state)
+TEST(calls_that_give_up_before_any_timeout_still_find_the_heir)
 {
-    (void)state;
     static const dlock_options hasty = {.wait_ms = 300};
     for (size_t i = 0; i < 4 * COUNT(deaths); i++) {
         dlock_lock lock = DLOCK_INIT;
@@ -159,9 +150,8 @@ static void calls_that_give_up_before_any_timeout_still_find_the_heir(void **sta
     }
 }
 
-static void any_one_system_call_may_fail_during_a_failover(void **state)
+TEST(any_one_system_call_may_fail_during_a_failover)
 {
-    (void)state;
     for (int at = 1; at < 80; at++) {
         cluster_begin(1);
         struct call *holder = holder_in(0, RENEWED);
@@ -177,9 +167,8 @@ static void any_one_system_call_may_fail_during_a_failover(void **state)
     }
 }
 
-static void close_reaches_the_heir_of_a_killed_master(void **state)
+TEST(close_reaches_the_heir_of_a_killed_master)
 {
-    (void)state;
     cluster_begin(1);
     holder_in(0, ONCE);
     several_kill(HOME);
@@ -187,9 +176,8 @@ static void close_reaches_the_heir_of_a_killed_master(void **state)
     servers_end();
 }
 
-static void a_debt_to_a_dead_master_is_paid_to_its_heir(void **state)
+TEST(a_debt_to_a_dead_master_is_paid_to_its_heir)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(deaths); i++) {
         dlock_factory *factory = cluster_begin(1);
         struct call *call = holder_in(0, &(dlock_options){.expiry_ms = AGES});
@@ -206,9 +194,8 @@ static void a_debt_to_a_dead_master_is_paid_to_its_heir(void **state)
 
 /* ----------------------------------------------------------------------------------- dead nodes */
 
-static void one_attempt_gets_past_a_dead_host_in_the_url(void **state)
+TEST(one_attempt_gets_past_a_dead_host_in_the_url)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(deaths); i++) {
         cluster_begin(0);
         deaths[i](3);
@@ -219,9 +206,8 @@ static void one_attempt_gets_past_a_dead_host_in_the_url(void **state)
     }
 }
 
-static void a_host_in_the_url_that_cannot_serve_is_passed_over(void **state)
+TEST(a_host_in_the_url_that_cannot_serve_is_passed_over)
 {
-    (void)state;
     static const char *const replies[] = {SAYS_LATER, "-ERR max number of clients reached\r\n",
                                           "HTTP/1.1 400\r\n", "-BUSY Redis is busy\r\n"};
     for (size_t i = 0; i < COUNT(replies); i++) {
@@ -232,9 +218,8 @@ static void a_host_in_the_url_that_cannot_serve_is_passed_over(void **state)
     }
 }
 
-static void a_node_that_has_just_replied_is_asked_for_the_heir_first(void **state)
+TEST(a_node_that_has_just_replied_is_asked_for_the_heir_first)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     works_again(factory, "a");
     vanish(SEED);
@@ -244,9 +229,8 @@ static void a_node_that_has_just_replied_is_asked_for_the_heir_first(void **stat
     servers_end();
 }
 
-static void a_dead_master_is_named_and_does_not_delay_the_other_masters(void **state)
+TEST(a_dead_master_is_named_and_does_not_delay_the_other_masters)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(deaths); i++) {
         dlock_factory *factory = cluster_begin(1);
         works_again(factory, "a");
@@ -260,9 +244,8 @@ static void a_dead_master_is_named_and_does_not_delay_the_other_masters(void **s
     }
 }
 
-static void the_debts_of_a_dead_master_do_not_block_the_other_masters(void **state)
+TEST(the_debts_of_a_dead_master_do_not_block_the_other_masters)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     hold_many();
     several_kill(HOME);
@@ -277,9 +260,8 @@ static void the_debts_of_a_dead_master_do_not_block_the_other_masters(void **sta
     servers_end();
 }
 
-static void fail_open_applies_only_to_the_keys_of_a_dead_master(void **state)
+TEST(fail_open_applies_only_to_the_keys_of_a_dead_master)
 {
-    (void)state;
     static const dlock_options options = {.fail_open = true};
     for (size_t i = 0; i < COUNT(deaths); i++) {
         cluster_begin(1);
@@ -294,9 +276,8 @@ static void fail_open_applies_only_to_the_keys_of_a_dead_master(void **state)
     }
 }
 
-static void fail_open_calls_use_a_master_again_once_it_has_replied(void **state)
+TEST(fail_open_calls_use_a_master_again_once_it_has_replied)
 {
-    (void)state;
     static const dlock_options options = {.fail_open = true};
     dlock_factory *factory = cluster_begin(1);
     cluster.view.down = true;
@@ -308,9 +289,8 @@ static void fail_open_calls_use_a_master_again_once_it_has_replied(void **state)
     servers_end();
 }
 
-static void a_stuck_slot_is_no_outage_of_its_master(void **state)
+TEST(a_stuck_slot_is_no_outage_of_its_master)
 {
-    (void)state;
     static const dlock_options options = {.fail_open = true};
     cluster_begin(1);
     move_begin(TARGET);
@@ -319,9 +299,8 @@ static void a_stuck_slot_is_no_outage_of_its_master(void **state)
     servers_end();
 }
 
-static void a_cut_connection_does_not_send_a_release_to_a_dead_node(void **state)
+TEST(a_cut_connection_does_not_send_a_release_to_a_dead_node)
 {
-    (void)state;
     for (size_t i = 0; i < 2 * COUNT(deaths); i++) {
         dlock_factory *factory = cluster_begin(1);
         works_again(factory, "a");
@@ -336,9 +315,8 @@ static void a_cut_connection_does_not_send_a_release_to_a_dead_node(void **state
     }
 }
 
-static void a_waiter_outlasts_the_whole_cluster_without_a_flood_of_connections(void **state)
+TEST(a_waiter_outlasts_the_whole_cluster_without_a_flood_of_connections)
 {
-    (void)state;
     works_again(cluster_begin(1), "k");
     for (int i = 0; i < 2 * MASTERS; i++) {
         several_kill(i);
@@ -353,9 +331,8 @@ static void a_waiter_outlasts_the_whole_cluster_without_a_flood_of_connections(v
     servers_end();
 }
 
-static void clusterdown_is_retried_within_the_bounds_of_the_call(void **state)
+TEST(clusterdown_is_retried_within_the_bounds_of_the_call)
 {
-    (void)state;
     cluster_begin(1);
     struct call *holder = crowd_take(&the_crowd, 0, "a", RENEWED);
     cluster.view.down = true;
@@ -373,9 +350,8 @@ static void clusterdown_is_retried_within_the_bounds_of_the_call(void **state)
     servers_end();
 }
 
-static void a_slot_without_a_master_is_served_soon_after_it_gets_one(void **state)
+TEST(a_slot_without_a_master_is_served_soon_after_it_gets_one)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     assign(SLOT, SLOT, HOME)->owner = NULL;
     struct call *call = ask_for(0, PATIENT);
@@ -388,9 +364,8 @@ static void a_slot_without_a_master_is_served_soon_after_it_gets_one(void **stat
 
 /* ----------------------------------------------------------------------------- nodes that leave */
 
-static void a_removed_node_is_not_asked_again(void **state)
+TEST(a_removed_node_is_not_asked_again)
 {
-    (void)state;
     for (int in_url = 0; in_url < 2; in_url++) {
         cluster_begin(0);
         dlock_factory *factory = join(in_url ? "redis+cluster://s1" : NULL, NULL);
@@ -455,42 +430,36 @@ static void check_stranger_is_ignored(const char *id, void (*meanwhile)(void))
     servers_end();
 }
 
-static void another_cluster_at_a_known_address_grants_nothing(void **state)
+TEST(another_cluster_at_a_known_address_grants_nothing)
 {
-    (void)state;
     check_stranger_is_ignored("ffffffffffffffffffffffffffffffffffffffff", restart);
 }
 
 /* redis-cli --cluster del-node sends CLUSTER RESET SOFT, which keeps the id and the clients. */
-static void a_removed_node_that_became_a_cluster_of_its_own_grants_nothing(void **state)
+TEST(a_removed_node_that_became_a_cluster_of_its_own_grants_nothing)
 {
-    (void)state;
     check_stranger_is_ignored(cluster.ids[HOME], restart);
 }
 
-static void such_a_node_grants_nothing_over_an_idle_connection_either(void **state)
+TEST(such_a_node_grants_nothing_over_an_idle_connection_either)
 {
-    (void)state;
     check_stranger_is_ignored(cluster.ids[HOME], stay_idle);
 }
 
-static void health_checks_do_not_vouch_for_such_a_node(void **state)
+TEST(health_checks_do_not_vouch_for_such_a_node)
 {
-    (void)state;
     check_stranger_is_ignored(cluster.ids[HOME], check_health);
 }
 
-static void a_release_does_not_vouch_for_such_a_node(void **state)
+TEST(a_release_does_not_vouch_for_such_a_node)
 {
-    (void)state;
     check_stranger_is_ignored(cluster.ids[HOME], finish_a_release);
     check_stranger_is_ignored(cluster.ids[HOME], start_a_release);
 }
 
 /* A cluster node that was restarted as an ordinary server accepts every key. */
-static void a_server_without_a_map_at_a_known_address_grants_nothing(void **state)
+TEST(a_server_without_a_map_at_a_known_address_grants_nothing)
 {
-    (void)state;
     works_again(cluster_begin(2), "k");
     fail_over(HOME, HEIR);
     leave(HOME, false, cluster.ids[HOME]);
@@ -503,9 +472,8 @@ static void a_server_without_a_map_at_a_known_address_grants_nothing(void **stat
     servers_end();
 }
 
-static void the_right_to_read_the_map_may_be_withdrawn(void **state)
+TEST(the_right_to_read_the_map_may_be_withdrawn)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     works_again(factory, "k");
     hide_the_map();
@@ -514,9 +482,8 @@ static void the_right_to_read_the_map_may_be_withdrawn(void **state)
     servers_end();
 }
 
-static void a_cluster_that_was_rebuilt_behind_the_url_is_accepted(void **state)
+TEST(a_cluster_that_was_rebuilt_behind_the_url_is_accepted)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     works_again(factory, "k");
     for (int i = 0; i < 2 * MASTERS; i++) {
@@ -530,9 +497,8 @@ static void a_cluster_that_was_rebuilt_behind_the_url_is_accepted(void **state)
     servers_end();
 }
 
-static void the_connection_to_a_removed_node_is_closed(void **state)
+TEST(the_connection_to_a_removed_node_is_closed)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     works_again(factory, "k");
     fail_over(HOME, HEIR);
@@ -567,16 +533,14 @@ static void check_service_is_tried_within(int64_t span_ms, const char *url)
     servers_end();
 }
 
-static void the_hosts_of_the_url_are_tried_early_when_all_addresses_have_changed(void **state)
+TEST(the_hosts_of_the_url_are_tried_early_when_all_addresses_have_changed)
 {
-    (void)state;
     check_service_is_tried_within(SETTLE, "redis+cluster://s6");
     check_service_is_tried_within(BOUND, "redis+cluster://gone,s6");
 }
 
-static void addresses_that_are_gone_are_forgotten(void **state)
+TEST(addresses_that_are_gone_are_forgotten)
 {
-    (void)state;
     static char names[2 * MASTERS][16];
     dlock_factory *factory = cluster_begin(1);
     works_again(factory, "k");
@@ -596,43 +560,5 @@ static void addresses_that_are_gone_are_forgotten(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_planned_failover_costs_one_redirect),
-        cmocka_unit_test(holders_and_waiters_find_the_heir_of_a_dead_master),
-        cmocka_unit_test(the_heir_is_found_if_the_dead_master_is_the_only_host_in_the_url),
-        cmocka_unit_test(without_a_map_the_heir_is_found_through_the_hosts_in_the_url),
-        cmocka_unit_test(the_replica_of_the_only_master_is_found),
-        cmocka_unit_test(a_lock_that_the_heir_lacks_is_lost_at_the_next_renewal),
-        cmocka_unit_test(a_lock_is_checked_as_soon_as_another_call_finds_the_heir),
-        cmocka_unit_test(one_release_reaches_the_heir_of_a_killed_master),
-        cmocka_unit_test(calls_that_give_up_before_any_timeout_still_find_the_heir),
-        cmocka_unit_test(any_one_system_call_may_fail_during_a_failover),
-        cmocka_unit_test(close_reaches_the_heir_of_a_killed_master),
-        cmocka_unit_test(a_debt_to_a_dead_master_is_paid_to_its_heir),
-        cmocka_unit_test(one_attempt_gets_past_a_dead_host_in_the_url),
-        cmocka_unit_test(a_host_in_the_url_that_cannot_serve_is_passed_over),
-        cmocka_unit_test(a_node_that_has_just_replied_is_asked_for_the_heir_first),
-        cmocka_unit_test(a_dead_master_is_named_and_does_not_delay_the_other_masters),
-        cmocka_unit_test(the_debts_of_a_dead_master_do_not_block_the_other_masters),
-        cmocka_unit_test(fail_open_applies_only_to_the_keys_of_a_dead_master),
-        cmocka_unit_test(fail_open_calls_use_a_master_again_once_it_has_replied),
-        cmocka_unit_test(a_stuck_slot_is_no_outage_of_its_master),
-        cmocka_unit_test(a_cut_connection_does_not_send_a_release_to_a_dead_node),
-        cmocka_unit_test(a_waiter_outlasts_the_whole_cluster_without_a_flood_of_connections),
-        cmocka_unit_test(clusterdown_is_retried_within_the_bounds_of_the_call),
-        cmocka_unit_test(a_slot_without_a_master_is_served_soon_after_it_gets_one),
-        cmocka_unit_test(a_removed_node_is_not_asked_again),
-        cmocka_unit_test(another_cluster_at_a_known_address_grants_nothing),
-        cmocka_unit_test(a_removed_node_that_became_a_cluster_of_its_own_grants_nothing),
-        cmocka_unit_test(such_a_node_grants_nothing_over_an_idle_connection_either),
-        cmocka_unit_test(health_checks_do_not_vouch_for_such_a_node),
-        cmocka_unit_test(a_release_does_not_vouch_for_such_a_node),
-        cmocka_unit_test(a_server_without_a_map_at_a_known_address_grants_nothing),
-        cmocka_unit_test(the_right_to_read_the_map_may_be_withdrawn),
-        cmocka_unit_test(a_cluster_that_was_rebuilt_behind_the_url_is_accepted),
-        cmocka_unit_test(the_connection_to_a_removed_node_is_closed),
-        cmocka_unit_test(the_hosts_of_the_url_are_tried_early_when_all_addresses_have_changed),
-        cmocka_unit_test(addresses_that_are_gone_are_forgotten),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

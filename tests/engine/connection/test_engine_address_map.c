@@ -21,10 +21,9 @@ static const char *attempt_fails(struct crowd *crowd)
     return dlock_why(&call->lock)->text;
 }
 
-static void only_the_real_address_is_dialled(void **state)
+TEST(only_the_real_address_is_dialled)
 {
     struct crowd *crowd = begin_with("redis+sentinel://s0/led?address_map=host0:6379=host1:7000");
-    (void)state;
 
     crowd_take(crowd, 0, "k", &try_once);
     assert_int_equal(the_world.addresses[0].connects, 0);
@@ -32,10 +31,9 @@ static void only_the_real_address_is_dialled(void **state)
     crowd_close(crowd);
 }
 
-static void an_error_names_the_real_address(void **state)
+TEST(an_error_names_the_real_address)
 {
     struct crowd *crowd = begin_with("redis+sentinel://s0/led?address_map=host0:6379=host1:7000");
-    (void)state;
 
     the_world.addresses[1].now_errno = ECONNREFUSED;
     assert_string_equal(attempt_fails(crowd), "The server at host0, port 6379, refuses "
@@ -44,10 +42,9 @@ static void an_error_names_the_real_address(void **state)
     crowd_close(crowd);
 }
 
-static void an_error_names_the_announcer_until_the_address_has_worked(void **state)
+TEST(an_error_names_the_announcer_until_the_address_has_worked)
 {
     struct crowd *crowd = begin_with("redis+sentinel://s1/led");
-    (void)state;
 
     the_world.addresses[0].now_errno = EHOSTUNREACH;
     assert_non_null(strstr(attempt_fails(crowd), "It was announced by s1, port 26379: see "
@@ -67,11 +64,10 @@ static void an_error_names_the_announcer_until_the_address_has_worked(void **sta
 }
 
 /* Without epochs, only the map shows that both sentinels mean the same server. */
-static void two_names_with_one_real_address_are_no_tie(void **state)
+TEST(two_names_with_one_real_address_are_no_tie)
 {
     struct crowd *crowd =
         begin_with("redis+sentinel://s0,s1/led?address_map=inner:6379=host0:6379");
-    (void)state;
 
     world_answer(crowd->world, DLOCKI_COMMAND_EPOCH, "-NOPERM no\r\n")->times = 0;
     masters[1].host = "inner";
@@ -79,10 +75,9 @@ static void two_names_with_one_real_address_are_no_tie(void **state)
     crowd_close(crowd);
 }
 
-static void a_quorum_may_not_map_two_urls_to_one_server(void **state)
+TEST(a_quorum_may_not_map_two_urls_to_one_server)
 {
     dlock_error error;
-    (void)state;
 
     assert_null(dlocki_open_in(&fake_kernel, world_begin(),
                                "redis://a:1?address_map=a:1=b:2 redis://b:2 redis://c:3", NULL,
@@ -92,12 +87,5 @@ static void a_quorum_may_not_map_two_urls_to_one_server(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_the_real_address_is_dialled),
-        cmocka_unit_test(an_error_names_the_real_address),
-        cmocka_unit_test(an_error_names_the_announcer_until_the_address_has_worked),
-        cmocka_unit_test(two_names_with_one_real_address_are_no_tie),
-        cmocka_unit_test(a_quorum_may_not_map_two_urls_to_one_server),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -17,13 +17,12 @@ static void one_round(struct world *world, dlock_factory *factory, int kind)
     world_delete(world, "k");
 }
 
-static void a_reply_may_be_cut_at_every_byte(void **state)
+TEST(a_reply_may_be_cut_at_every_byte)
 {
     static const int kinds[] = {DLOCKI_COMMAND_AUTH,  DLOCKI_COMMAND_SELECT, DLOCKI_COMMAND_SETNAME,
                                 DLOCKI_COMMAND_ASK,   DLOCKI_COMMAND_SET,    DLOCKI_COMMAND_RELEASE,
                                 DLOCKI_COMMAND_EXTEND};
     static const dlock_config config = {.client_name = "me", .password = "secret"};
-    (void)state;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         for (size_t cut = 0; cut < 64; cut++) {
             struct world *world = world_begin();
@@ -45,12 +44,11 @@ static void a_reply_may_be_cut_at_every_byte(void **state)
     }
 }
 
-static void send_may_take_one_byte_at_a_time(void **state)
+TEST(send_may_take_one_byte_at_a_time)
 {
     static const dlock_config config = {.client_name = "me", .password = "secret"};
     struct world *world = world_begin();
     dlock_factory *factory;
-    (void)state;
     world->url = "redis://model/1";
     world->database = 1;
     world->password = "secret";
@@ -63,12 +61,11 @@ static void send_may_take_one_byte_at_a_time(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_peer_that_never_reads_is_unreachable_in_time(void **state)
+TEST(a_peer_that_never_reads_is_unreachable_in_time)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->send_room = 17;
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world->now - WORLD_START, 1000);
@@ -77,12 +74,11 @@ static void a_peer_that_never_reads_is_unreachable_in_time(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_dripping_server_cannot_stretch_the_bound(void **state)
+TEST(a_dripping_server_cannot_stretch_the_bound)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_DRIP, DLOCKI_COMMAND_ASK)->delay_ms = 100;
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world->now - WORLD_START, 1000);
@@ -90,12 +86,11 @@ static void a_dripping_server_cannot_stretch_the_bound(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_reply_to_a_command_given_up_is_never_read(void **state)
+TEST(a_reply_to_a_command_given_up_is_never_read)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_ASK)->delay_ms = 1500;
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     world_sleep(world, 1000);
@@ -105,12 +100,11 @@ static void a_reply_to_a_command_given_up_is_never_read(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_reply_too_many_is_protocol(void **state)
+TEST(a_reply_too_many_is_protocol)
 {
     static const char *const texts[] = {
         "+OK\r\n", ":1\r\n", "*4\r\n:1\r\n:5\r\n:7\r\n:9\r\n", "$3\r\nabc\r\n", "-ERR what\r\n",
         "+",       "\r\n"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -129,11 +123,10 @@ static void a_reply_too_many_is_protocol(void **state)
     }
 }
 
-static void a_reply_too_few_is_protocol_or_unreachable_and_undone(void **state)
+TEST(a_reply_too_few_is_protocol_or_unreachable_and_undone)
 {
     static const int kinds[] = {DLOCKI_COMMAND_AUTH, DLOCKI_COMMAND_SELECT, DLOCKI_COMMAND_SETNAME};
     static const dlock_config config = {.client_name = "me", .password = "secret"};
-    (void)state;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         struct world *world = world_begin();
         dlock_factory *factory;
@@ -150,10 +143,9 @@ static void a_reply_too_few_is_protocol_or_unreachable_and_undone(void **state)
     }
 }
 
-static void a_silent_server_is_unreachable_exactly_in_time(void **state)
+TEST(a_silent_server_is_unreachable_exactly_in_time)
 {
     static const int32_t timeouts[] = {1, 10, 200, 0, 5000};
-    (void)state;
     for (size_t i = 0; i < sizeof timeouts / sizeof *timeouts; i++) {
         struct world *world = world_begin();
         dlock_config config = {.command_timeout_ms = timeouts[i]};
@@ -170,10 +162,9 @@ static void a_silent_server_is_unreachable_exactly_in_time(void **state)
 }
 
 /* Unknown shows in what "later" to the second ask leads to: an undo, or none. */
-static void an_end_is_unknown_only_if_a_byte_of_the_command_left(void **state)
+TEST(an_end_is_unknown_only_if_a_byte_of_the_command_left)
 {
     static const dlock_config config = {.client_name = "me", .password = "secret"};
-    (void)state;
     for (int left = 0; left < 2; left++) {
         for (int kind = DLOCKI_COMMAND_AUTH; kind <= DLOCKI_COMMAND_SETNAME; kind++) {
             struct world *world = world_begin();
@@ -196,10 +187,9 @@ static void an_end_is_unknown_only_if_a_byte_of_the_command_left(void **state)
 }
 
 /* Obeyed twice, it would take the lock from the next holder. */
-static void a_break_is_sent_again_only_if_nothing_of_it_has_left(void **state)
+TEST(a_break_is_sent_again_only_if_nothing_of_it_has_left)
 {
     static const dlock_config config = {.password = "secret"};
-    (void)state;
     for (int left = 0; left < 2; left++) {
         struct world *world = world_begin();
         dlock_factory *factory;
@@ -222,13 +212,12 @@ static void a_break_is_sent_again_only_if_nothing_of_it_has_left(void **state)
 }
 
 /* Where scripts are forbidden nothing can be given back: a connection proves them first. */
-static void a_plain_set_is_only_sent_where_a_script_was_seen_to_work(void **state)
+TEST(a_plain_set_is_only_sent_where_a_script_was_seen_to_work)
 {
     static const dlock_options plain = {.expiry_ms = 10000, .no_fence = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     for (int i = 1; i <= 2; i++) {
         assert_yes(dlock_acquire(factory, &lock, "k", &plain), &lock);
         assert_int_equal(dlock_fence(&lock), 0);
@@ -244,9 +233,8 @@ static void a_plain_set_is_only_sent_where_a_script_was_seen_to_work(void **stat
     world_close_clean(world, factory);
 }
 
-static void an_end_in_the_middle_of_a_reply_is_asked_again(void **state)
+TEST(an_end_in_the_middle_of_a_reply_is_asked_again)
 {
-    (void)state;
     for (size_t cut = 0; cut < 18; cut++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -262,7 +250,7 @@ static void an_end_in_the_middle_of_a_reply_is_asked_again(void **state)
     }
 }
 
-static void a_server_that_cannot_be_connected_to_is_unreachable(void **state)
+TEST(a_server_that_cannot_be_connected_to_is_unreachable)
 {
     static const struct {
         struct fake_address address;
@@ -278,7 +266,6 @@ static void a_server_that_cannot_be_connected_to_is_unreachable(void **state)
         {{.delay_ms = DLOCKI_NEVER}, 123, 123, ETIMEDOUT},
         {{.delay_ms = 2000}, 0, 1500, ETIMEDOUT},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct world *world = world_begin();
         dlock_config config = {.connect_timeout_ms = cases[i].timeout};
@@ -296,14 +283,13 @@ static void a_server_that_cannot_be_connected_to_is_unreachable(void **state)
     }
 }
 
-static void pauses_grow_while_connects_fail(void **state)
+TEST(pauses_grow_while_connects_fail)
 {
     static const dlock_options options = {.retry_count = 30};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     int64_t late = 0;
-    (void)state;
     world->down = true;
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world->connects, 31);
@@ -344,7 +330,7 @@ static void pauses_grow_while_connects_fail(void **state)
         .now_errno = 0 \
     }
 
-static void the_next_address_is_tried_within_the_same_bound(void **state)
+TEST(the_next_address_is_tried_within_the_same_bound)
 {
     static const struct {
         int count;
@@ -358,7 +344,6 @@ static void the_next_address_is_tried_within_the_same_bound(void **state)
         {3, {SILENT, SILENT, SILENT}, false, 1500}, {2, {REFUSES, REFUSES, WELL}, false, 0},
         {0, {WELL, WELL, WELL}, false, 0},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -378,10 +363,9 @@ static void has_room_again(struct world *world)
 }
 
 /* A unix socket whose backlog is full refuses at once, where TCP would keep trying: so do we. */
-static void a_full_backlog_is_waited_for_within_the_same_bound(void **state)
+TEST(a_full_backlog_is_waited_for_within_the_same_bound)
 {
     static const dlock_options waits = {.expiry_ms = 10000, .wait_ms = 5000};
-    (void)state;
     for (int64_t full = 1; full < 1700; full += 70) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -403,13 +387,12 @@ static void a_full_backlog_is_waited_for_within_the_same_bound(void **state)
     }
 }
 
-static void without_a_descriptor_it_is_unreachable_and_does_not_spin(void **state)
+TEST(without_a_descriptor_it_is_unreachable_and_does_not_spin)
 {
     static const dlock_options options = {.retry_count = 3, .retry_delay_ms = 100};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->no_descriptors = true;
     assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(dlock_why(&lock)->os_errno, EMFILE);
@@ -420,9 +403,8 @@ static void without_a_descriptor_it_is_unreachable_and_does_not_spin(void **stat
     world_close_clean(world, factory);
 }
 
-static void a_restart_between_two_calls_costs_no_attempt(void **state)
+TEST(a_restart_between_two_calls_costs_no_attempt)
 {
-    (void)state;
     for (int64_t quiet = 0; quiet < 40; quiet += 5) {
         for (int verb = 0; verb < 3; verb++) {
             struct world *world = world_begin();
@@ -448,7 +430,7 @@ static void a_restart_between_two_calls_costs_no_attempt(void **state)
     }
 }
 
-static void unasked_bytes_of_a_quiet_connection_replace_it(void **state)
+TEST(unasked_bytes_of_a_quiet_connection_replace_it)
 {
     static const char *const texts[] = {"+OK\r\n",
                                         ":1\r\n",
@@ -457,7 +439,6 @@ static void unasked_bytes_of_a_quiet_connection_replace_it(void **state)
                                         "\r\n",
                                         "*4\r\n:1\r\n:5\r\n:60000\r\n:9\r\n",
                                         "*4\r\n:1\r\n:5\r\n:600"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -473,12 +454,11 @@ static void unasked_bytes_of_a_quiet_connection_replace_it(void **state)
     }
 }
 
-static void a_busy_connection_is_not_read_before_it_is_written_to(void **state)
+TEST(a_busy_connection_is_not_read_before_it_is_written_to)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     int receives;
-    (void)state;
     works_again(factory, "k");
     receives = world->receives;
     works_again(factory, "k");
@@ -491,11 +471,10 @@ static void a_busy_connection_is_not_read_before_it_is_written_to(void **state)
 }
 
 /* Nothing new travels on a connection whose host vanished, and the call ends in time. */
-static void a_reset_while_nothing_is_under_way_is_no_failure(void **state)
+TEST(a_reset_while_nothing_is_under_way_is_no_failure)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
-    (void)state;
     works_again(factory, "k");
     socket_hang_up(world, &world->sockets[0], true);
     world_sleep(world, 50);
@@ -520,12 +499,11 @@ static void replace_on_wait(struct world *world)
     world->on_wait = NULL;
 }
 
-static void what_the_kernel_says_of_a_replaced_connection_is_not_believed(void **state)
+TEST(what_the_kernel_says_of_a_replaced_connection_is_not_believed)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     int receives;
-    (void)state;
     works_again(factory, "k");
     replaced = factory;
     receives = world->receives;
@@ -545,10 +523,9 @@ static void what_the_kernel_says_of_a_replaced_connection_is_not_believed(void *
 }
 
 /* The kernel takes no bytes or not all of them, then comes a reply too many. It answers nothing. */
-static void a_reply_that_comes_before_its_command_has_left_is_protocol(void **state)
+TEST(a_reply_that_comes_before_its_command_has_left_is_protocol)
 {
     static const char grant[] = "*4\r\n:1\r\n:1700000000000001\r\n:10000\r\n:1700000000000000\r\n";
-    (void)state;
     for (long room = 0; room <= 40; room += 20) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -577,31 +554,6 @@ static void a_reply_that_comes_before_its_command_has_left_is_protocol(void **st
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_reply_may_be_cut_at_every_byte),
-        cmocka_unit_test(send_may_take_one_byte_at_a_time),
-        cmocka_unit_test(a_peer_that_never_reads_is_unreachable_in_time),
-        cmocka_unit_test(a_dripping_server_cannot_stretch_the_bound),
-        cmocka_unit_test(a_reply_to_a_command_given_up_is_never_read),
-        cmocka_unit_test(a_reply_too_many_is_protocol),
-        cmocka_unit_test(a_reply_too_few_is_protocol_or_unreachable_and_undone),
-        cmocka_unit_test(a_silent_server_is_unreachable_exactly_in_time),
-        cmocka_unit_test(an_end_is_unknown_only_if_a_byte_of_the_command_left),
-        cmocka_unit_test(a_break_is_sent_again_only_if_nothing_of_it_has_left),
-        cmocka_unit_test(a_plain_set_is_only_sent_where_a_script_was_seen_to_work),
-        cmocka_unit_test(an_end_in_the_middle_of_a_reply_is_asked_again),
-        cmocka_unit_test(a_server_that_cannot_be_connected_to_is_unreachable),
-        cmocka_unit_test(pauses_grow_while_connects_fail),
-        cmocka_unit_test(the_next_address_is_tried_within_the_same_bound),
-        cmocka_unit_test(a_full_backlog_is_waited_for_within_the_same_bound),
-        cmocka_unit_test(without_a_descriptor_it_is_unreachable_and_does_not_spin),
-        cmocka_unit_test(a_restart_between_two_calls_costs_no_attempt),
-        cmocka_unit_test(unasked_bytes_of_a_quiet_connection_replace_it),
-        cmocka_unit_test(a_busy_connection_is_not_read_before_it_is_written_to),
-        cmocka_unit_test(a_reset_while_nothing_is_under_way_is_no_failure),
-        cmocka_unit_test(what_the_kernel_says_of_a_replaced_connection_is_not_believed),
-        cmocka_unit_test(a_reply_that_comes_before_its_command_has_left_is_protocol),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -66,9 +66,8 @@ static void assert_polls_and_says(const char *text)
 
 /* A new inbox subscribes while the first ask is under way, so that ask's reply leads straight to a
  * second one. The wait ends before the second reply. */
-static void fail_open_does_not_apply_just_after_a_refusal(void **state)
+TEST(fail_open_does_not_apply_just_after_a_refusal)
 {
-    (void)state;
     begin();
     crowd_take(&the_crowd, 0, "other", RENEWED);
     ghost_hold(&the_world, "k", AGES);
@@ -86,18 +85,16 @@ static void fail_open_does_not_apply_just_after_a_refusal(void **state)
     scene_end();
 }
 
-static void a_user_without_channels_polls(void **state)
+TEST(a_user_without_channels_polls)
 {
-    (void)state;
     world_switches(begin())->no_channels = true;
     assert_polls_and_says("allow +subscribe &dlock:*");
 }
 
-static void a_proxy_that_refuses_subscribe_is_polled(void **state)
+TEST(a_proxy_that_refuses_subscribe_is_polled)
 {
     static const char *const replies[] = {"-unsupported command 'subscribe'\r\n", SAYS_UNKNOWN,
                                           "-ERR unknown command 'SUBSCRIBE'\r\n", "+OK\r\n"};
-    (void)state;
     for (size_t i = 0; i < COUNT(replies); i++) {
         begin();
         always(DLOCKI_COMMAND_SUBSCRIBE, replies[i]);
@@ -105,9 +102,8 @@ static void a_proxy_that_refuses_subscribe_is_polled(void **state)
     }
 }
 
-static void a_proxy_that_hangs_up_on_subscribe_or_ignores_it_is_polled(void **state)
+TEST(a_proxy_that_hangs_up_on_subscribe_or_ignores_it_is_polled)
 {
-    (void)state;
     for (int deaf = 0; deaf < 2; deaf++) {
         world_fault(begin(), deaf ? FAULT_DEAF : FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)
             ->times = 0;
@@ -115,9 +111,8 @@ static void a_proxy_that_hangs_up_on_subscribe_or_ignores_it_is_polled(void **st
     }
 }
 
-static void two_broken_connections_prove_nothing(void **state)
+TEST(two_broken_connections_prove_nothing)
 {
-    (void)state;
     ghost_hold(begin(), "k", AGES);
     world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 2;
     struct call *call = ask_for(0, PATIENT);
@@ -133,9 +128,8 @@ static void two_broken_connections_prove_nothing(void **state)
 }
 
 /* A proxy without a server accepts every connection, and closes it. */
-static void an_outage_is_not_taken_for_missing_notifications(void **state)
+TEST(an_outage_is_not_taken_for_missing_notifications)
 {
-    (void)state;
     ghost_hold(begin(), "k", AGES);
     struct call *call = ask_for(0, PATIENT);
     run(SETTLE);
@@ -151,9 +145,8 @@ static void an_outage_is_not_taken_for_missing_notifications(void **state)
 }
 
 /* The inbox fails several times before the first ask has timed out. */
-static void nor_is_a_server_that_leaves_every_ask_without_a_reply(void **state)
+TEST(nor_is_a_server_that_leaves_every_ask_without_a_reply)
 {
-    (void)state;
     ghost_hold(begin(), "k", AGES);
     struct call *call = ask_for(0, PATIENT);
     run(SETTLE);
@@ -169,9 +162,8 @@ static void nor_is_a_server_that_leaves_every_ask_without_a_reply(void **state)
 }
 
 /* The command connection stays up, so the inbox has time to fail often, whatever its pauses are. */
-static void nor_is_a_server_that_fell_silent_before_the_inbox_broke(void **state)
+TEST(nor_is_a_server_that_fell_silent_before_the_inbox_broke)
 {
-    (void)state;
     static const dlock_config patient = {.on_event = note_mute, .command_timeout_ms = 60000};
     ghost_hold(begin_with(&patient), "k", AGES);
     ask_for(0, PATIENT);
@@ -189,9 +181,8 @@ static void nor_is_a_server_that_fell_silent_before_the_inbox_broke(void **state
     scene_end();
 }
 
-static void a_right_that_is_granted_later_is_used_and_its_loss_reported_again(void **state)
+TEST(a_right_that_is_granted_later_is_used_and_its_loss_reported_again)
 {
-    (void)state;
     struct model_switches *server = world_switches(begin());
     server->no_channels = true;
     ghost_hold(&the_world, "k", AGES);
@@ -211,9 +202,8 @@ static void a_right_that_is_granted_later_is_used_and_its_loss_reported_again(vo
 }
 
 /* After a failover the same address may lead to a server that allows more. */
-static void a_new_command_connection_gives_the_inbox_a_new_chance(void **state)
+TEST(a_new_command_connection_gives_the_inbox_a_new_chance)
 {
-    (void)state;
     struct model_switches *server = world_switches(begin());
     server->no_channels = true;
     ghost_hold(&the_world, "k", AGES);
@@ -231,10 +221,9 @@ static void a_new_command_connection_gives_the_inbox_a_new_chance(void **state)
 }
 
 /* Only the reply to SUBSCRIBE is forged, so no script sees a subscriber. */
-static void a_subscriber_that_scripts_do_not_see_polls(void **state)
+TEST(a_subscriber_that_scripts_do_not_see_polls)
 {
     static char reply[96];
-    (void)state;
     begin();
     works_again(the_crowd.factories[0], "k");   /* the first call gives the factory its id */
     (void)snprintf(reply, sizeof reply, "*3\r\n$9\r\nsubscribe\r\n$22\r\ndlock:%s\r\n:1\r\n",
@@ -247,10 +236,9 @@ static void a_subscriber_that_scripts_do_not_see_polls(void **state)
 
 /* -------------------------------------------------------------------------------------- proxies */
 
-static void a_proxy_without_its_server_is_an_outage(void **state)
+TEST(a_proxy_without_its_server_is_an_outage)
 {
     static const char *const replies[] = {"-ERR Connection refused\r\n", "-no upstream host\r\n"};
-    (void)state;
     for (size_t i = 0; i < COUNT(replies); i++) {
         begin();
         always(ASK, replies[i]);
@@ -263,11 +251,10 @@ static void a_proxy_without_its_server_is_an_outage(void **state)
     }
 }
 
-static void an_ask_whose_reply_the_proxy_has_lost_is_undone(void **state)
+TEST(an_ask_whose_reply_the_proxy_has_lost_is_undone)
 {
     static const char *const replies[] = {"-ERR Connection timed out\r\n", "-upstream failure\r\n",
                                           "-ERR Connection reset by peer\r\n"};
-    (void)state;
     for (size_t i = 0; i < COUNT(replies); i++) {
         world_fault(begin(), FAULT_ANSWER_AFTER, ASK)->text = replies[i];
         assert_true(dlock_is_degraded(&holder_in(0, OPEN)->lock));
@@ -278,9 +265,8 @@ static void an_ask_whose_reply_the_proxy_has_lost_is_undone(void **state)
 }
 
 /* The server may run it after the extend, and so shorten the lease. */
-static void a_delayed_release_that_the_proxy_has_lost_limits_later_extends(void **state)
+TEST(a_delayed_release_that_the_proxy_has_lost_limits_later_extends)
 {
-    (void)state;
     begin();
     struct call *call = holder_in(0, ONCE);
     world_answer(&the_world, EXTEND, "-ERR Connection timed out\r\n");
@@ -290,9 +276,8 @@ static void a_delayed_release_that_the_proxy_has_lost_limits_later_extends(void 
     scene_end();
 }
 
-static void an_unknown_error_or_a_used_up_quota_is_no_outage(void **state)
+TEST(an_unknown_error_or_a_used_up_quota_is_no_outage)
 {
-    (void)state;
     begin();
     world_answer(&the_world, ASK, SAYS_UNKNOWN);
     struct call *call = ask_for(0, OPEN);
@@ -304,11 +289,10 @@ static void an_unknown_error_or_a_used_up_quota_is_no_outage(void **state)
     scene_end();
 }
 
-static void a_lock_needs_no_client_name(void **state)
+TEST(a_lock_needs_no_client_name)
 {
     static const char *const replies[] = {"-unsupported command 'client'\r\n",
                                           "-NOPERM no permissions to run 'client|setname'\r\n"};
-    (void)state;
     for (size_t i = 0; i < COUNT(replies); i++) {
         begin();
         always(DLOCKI_COMMAND_SETNAME, replies[i]);
@@ -322,11 +306,10 @@ static void a_lock_needs_no_client_name(void **state)
     scene_end();
 }
 
-static void a_web_server_is_called_that(void **state)
+TEST(a_web_server_is_called_that)
 {
     static const char *const replies[] = {"HTTP/1.1 400 Bad Request\r\n\r\n", "<html>\r\n",
                                           "<!DOCTYPE HTML>\n"};
-    (void)state;
     for (size_t i = 0; i < COUNT(replies); i++) {
         begin();
         always(ANY_COMMAND, replies[i]);
@@ -356,11 +339,10 @@ static void assert_never_fails_open(const char *text)
     scene_end();
 }
 
-static void what_answers_wrongly_is_no_outage_in_any_set_up(void **state)
+TEST(what_answers_wrongly_is_no_outage_in_any_set_up)
 {
     static const char *const urls[] = {"redis://model", "redis+cluster://model",
                                        "redis+sentinel://model:6379/m"};
-    (void)state;
     for (size_t i = 0; i < COUNT(urls); i++) {
         begin_at(urls[i]);
         always(ANY_COMMAND, "HTTP/1.1 400 Bad Request\r\n\r\n");
@@ -373,7 +355,7 @@ static void what_answers_wrongly_is_no_outage_in_any_set_up(void **state)
     }
 }
 
-static void a_proxy_that_hangs_up_on_the_handshake_is_no_outage(void **state)
+TEST(a_proxy_that_hangs_up_on_the_handshake_is_no_outage)
 {
     static const struct {
         const char *url;
@@ -381,7 +363,6 @@ static void a_proxy_that_hangs_up_on_the_handshake_is_no_outage(void **state)
     } cases[] = {{"redis://model/1", DLOCKI_COMMAND_SELECT},
                  {"redis://me:pw@model", DLOCKI_COMMAND_AUTH},
                  {"redis+cluster://model", REQUEST_SLOTS}};
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         begin_at(cases[i].url);
         world_fault(&the_world, FAULT_CLOSE_BEFORE, cases[i].command)->times = 0;
@@ -389,9 +370,8 @@ static void a_proxy_that_hangs_up_on_the_handshake_is_no_outage(void **state)
     }
 }
 
-static void a_proxy_that_hangs_up_on_everything_is_an_outage(void **state)
+TEST(a_proxy_that_hangs_up_on_everything_is_an_outage)
 {
-    (void)state;
     begin_at("redis://model/1?client_name=me");
     the_world.database = 1;
     world_fault(&the_world, FAULT_CLOSE_BEFORE, ANY_COMMAND)->times = 0;
@@ -414,10 +394,9 @@ static const char *identify(char *host, size_t size)
 }
 
 /* One name for each connection, and none after a proxy has hung up on it. No call fails for it. */
-static void the_factorys_own_name_comes_after_its_first_lock(void **state)
+TEST(the_factorys_own_name_comes_after_its_first_lock)
 {
     static dlocki_kernel named;
-    (void)state;
     named = fake_kernel;
     named.identify = identify;
     for (int proxy = 0; proxy <= 2; proxy++) {
@@ -438,17 +417,15 @@ static void the_factorys_own_name_comes_after_its_first_lock(void **state)
     }
 }
 
-static void a_full_server_is_named_as_the_reason_for_polling(void **state)
+TEST(a_full_server_is_named_as_the_reason_for_polling)
 {
-    (void)state;
     begin();
     always(DLOCKI_COMMAND_SUBSCRIBE, "-ERR max number of clients reached\r\n");
     assert_polls_and_says("has reached its client limit");
 }
 
-static void a_server_without_lua_gets_plain_commands(void **state)
+TEST(a_server_without_lua_gets_plain_commands)
 {
-    (void)state;
     struct model_switches *server = world_switches(begin());
     server->has_set_ifeq = server->has_delifeq = true;
     always(ASK, "-ERR Could not find scripting engine 'lua'\r\n");
@@ -459,31 +436,6 @@ static void a_server_without_lua_gets_plain_commands(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fail_open_does_not_apply_just_after_a_refusal),
-        cmocka_unit_test(a_user_without_channels_polls),
-        cmocka_unit_test(a_proxy_that_refuses_subscribe_is_polled),
-        cmocka_unit_test(a_proxy_that_hangs_up_on_subscribe_or_ignores_it_is_polled),
-        cmocka_unit_test(two_broken_connections_prove_nothing),
-        cmocka_unit_test(an_outage_is_not_taken_for_missing_notifications),
-        cmocka_unit_test(nor_is_a_server_that_leaves_every_ask_without_a_reply),
-        cmocka_unit_test(nor_is_a_server_that_fell_silent_before_the_inbox_broke),
-        cmocka_unit_test(a_right_that_is_granted_later_is_used_and_its_loss_reported_again),
-        cmocka_unit_test(a_new_command_connection_gives_the_inbox_a_new_chance),
-        cmocka_unit_test(a_subscriber_that_scripts_do_not_see_polls),
-        cmocka_unit_test(a_proxy_without_its_server_is_an_outage),
-        cmocka_unit_test(an_ask_whose_reply_the_proxy_has_lost_is_undone),
-        cmocka_unit_test(a_delayed_release_that_the_proxy_has_lost_limits_later_extends),
-        cmocka_unit_test(an_unknown_error_or_a_used_up_quota_is_no_outage),
-        cmocka_unit_test(a_lock_needs_no_client_name),
-        cmocka_unit_test(a_web_server_is_called_that),
-        cmocka_unit_test(what_answers_wrongly_is_no_outage_in_any_set_up),
-        cmocka_unit_test(a_proxy_that_hangs_up_on_the_handshake_is_no_outage),
-        cmocka_unit_test(a_proxy_that_hangs_up_on_everything_is_an_outage),
-        cmocka_unit_test(the_factorys_own_name_comes_after_its_first_lock),
-        cmocka_unit_test(a_full_server_is_named_as_the_reason_for_polling),
-        cmocka_unit_test(a_server_without_lua_gets_plain_commands),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

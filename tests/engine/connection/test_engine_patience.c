@@ -122,10 +122,12 @@ static void release_half(struct world *world, int count)
     }
 }
 
+static int speaks_redis_70(void **state);
+#define PLAIN speaks_redis_70
+
 /* So many calls poll that one always waits for its reply. */
-static void a_busy_factory_leaves_a_replica_too(void **state)
+TEST(a_busy_factory_leaves_a_replica_too, PLAIN)
 {
-    (void)state;
     struct crowd *crowd = crowd_begin(1, 10 * LATENCY);
     trouble_begins(crowd->world, IS_REPLICA);
     for (int i = 0; i < 300; i++) {
@@ -140,10 +142,9 @@ static void a_busy_factory_leaves_a_replica_too(void **state)
 
 /* When all is well again everybody gets on: at once who asks for a free lock, and soon whoever was
  * in line, whether its lock is given back before its inbox stands or after that. */
-static void three_hundred_who_wait_begin_five_connections_a_second(void **state)
+TEST(three_hundred_who_wait_begin_five_connections_a_second, PLAIN)
 {
     enum { WAITERS = 300 };
-    (void)state;
     for (int trouble = 0; trouble < TROUBLES; trouble++) {
         for (int64_t later = 0; later <= 2000; later += 1000) {
             struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -169,7 +170,7 @@ static void three_hundred_who_wait_begin_five_connections_a_second(void **state)
 }
 
 /* Each of them wants an answer now. */
-static void who_does_not_wait_shares_the_five(void **state)
+TEST(who_does_not_wait_shares_the_five, PLAIN)
 {
     static const dlock_options ways[] = {
         {.expiry_ms = 10000},
@@ -177,7 +178,6 @@ static void who_does_not_wait_shares_the_five(void **state)
         {.expiry_ms = 10000, .wait_ms = 20},
         {.expiry_ms = 10000, .no_fence = true},
     };
-    (void)state;
     for (int trouble = 0; trouble < TROUBLES; trouble++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -208,9 +208,8 @@ static void who_does_not_wait_shares_the_five(void **state)
 
 /* A name that is not known now is looked up no more often; one with several addresses counts once,
  * though each is tried. */
-static void names_are_looked_up_five_times_a_second_at_most(void **state)
+TEST(names_are_looked_up_five_times_a_second_at_most, PLAIN)
 {
-    (void)state;
     for (int addresses = 0; addresses <= 3; addresses++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -238,10 +237,9 @@ static void names_are_looked_up_five_times_a_second_at_most(void **state)
 }
 
 /* Renewals, releases and what is owed want a connection as well. */
-static void who_holds_locks_shares_the_five(void **state)
+TEST(who_holds_locks_shares_the_five, PLAIN)
 {
     static const dlock_options renewed = {.expiry_ms = 30000, .auto_renew = true};
-    (void)state;
     for (int trouble = 0; trouble < TROUBLES; trouble++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -274,11 +272,10 @@ static void who_holds_locks_shares_the_five(void **state)
 /* ------------------------------------------------------------------ a server that comes up late */
 
 /* All who rest because there was no connection ask as soon as there is one. */
-static void a_server_that_comes_up_late_finds_all_who_wait_at_once(void **state)
+TEST(a_server_that_comes_up_late_finds_all_who_wait_at_once, PLAIN)
 {
     enum { WAITERS = 300 };
     static const int64_t late[] = {1, 100, 199, 500, 900, 1700, 5000, 30000, 33333};
-    (void)state;
     for (size_t i = 0; i < COUNT(late); i++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -305,10 +302,9 @@ static void a_server_that_comes_up_late_finds_all_who_wait_at_once(void **state)
     }
 }
 
-static void a_server_that_is_a_little_late_is_no_reason_to_give_up(void **state)
+TEST(a_server_that_is_a_little_late_is_no_reason_to_give_up, PLAIN)
 {
     static const dlock_options a_second = {.expiry_ms = 10000, .wait_ms = 1000};
-    (void)state;
     for (int64_t late = 1; late <= 300; late += 23) {
         for (uint64_t seed = 1; seed <= 5; seed++) {
             struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -326,11 +322,10 @@ static void a_server_that_is_a_little_late_is_no_reason_to_give_up(void **state)
 }
 
 /* 200 ms, 400, 800, and then every second, more or less: else all programs would come at once. */
-static void the_pauses_of_who_waits_grow_to_a_second(void **state)
+TEST(the_pauses_of_who_waits_grow_to_a_second, PLAIN)
 {
     static const int64_t pauses[] = {200, 400, 800, 1000};
     int64_t seen[3][20];
-    (void)state;
     for (int i = 0; i < 3; i++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -352,9 +347,8 @@ static void the_pauses_of_who_waits_grow_to_a_second(void **state)
 
 /* The five are spread over the second, so that a burst of calls locks nobody out for the rest of
  * it: each has its connection at the latest when the next of them may begin. */
-static void who_does_not_wait_is_served_as_soon_as_the_five_allow(void **state)
+TEST(who_does_not_wait_is_served_as_soon_as_the_five_allow, PLAIN)
 {
-    (void)state;
     for (int used = 0; used <= 12; used++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -379,11 +373,10 @@ static void who_does_not_wait_is_served_as_soon_as_the_five_allow(void **state)
 }
 
 /* Others have waited for so long that they only try every second. */
-static void who_has_just_come_need_not_wait_for_their_pause(void **state)
+TEST(who_has_just_come_need_not_wait_for_their_pause, PLAIN)
 {
     static const dlock_options ways[] = {{.expiry_ms = 10000},
                                          {.expiry_ms = 10000, .wait_ms = A_FIFTH + 100}};
-    (void)state;
     for (size_t i = 0; i < COUNT(ways); i++) {
         for (int64_t at = 20000; at < 21000; at += 93) {
             struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -405,10 +398,9 @@ static void who_has_just_come_need_not_wait_for_their_pause(void **state)
 
 /* Closing has little time, and it is the last chance: what may stand on a server that is well again
  * would else keep others out for its whole lease. */
-static void closing_need_not_wait_for_any_pause(void **state)
+TEST(closing_need_not_wait_for_any_pause, PLAIN)
 {
     static const int32_t bounds[] = {100, 300, 1000};
-    (void)state;
     for (size_t i = 0; i < COUNT(bounds); i++) {
         for (int failed = 1; failed <= 6; failed++) {
             const dlock_config config = {.command_timeout_ms = bounds[i]};
@@ -428,9 +420,8 @@ static void closing_need_not_wait_for_any_pause(void **state)
     }
 }
 
-static void after_a_connection_that_served_the_next_one_is_made_at_once(void **state)
+TEST(after_a_connection_that_served_the_next_one_is_made_at_once, PLAIN)
 {
-    (void)state;
     for (int round = 0; round < 3; round++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -451,9 +442,8 @@ static void after_a_connection_that_served_the_next_one_is_made_at_once(void **s
 }
 
 /* TCP sends the first packet again after a second. */
-static void one_lost_packet_is_not_no_server(void **state)
+TEST(one_lost_packet_is_not_no_server, PLAIN)
 {
-    (void)state;
     for (int waiting = 0; waiting < 2; waiting++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -614,9 +604,8 @@ static void is_answered(size_t i, size_t how, bool fail_open)
     world_close_clean(world, factory);
 }
 
-static void an_error_means_the_same_in_every_servers_words(void **state)
+TEST(an_error_means_the_same_in_every_servers_words, PLAIN)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(answers); i++) {
         for (size_t how = 0; how < COUNT(tries); how++) {
             is_answered(i, how, false);
@@ -624,9 +613,8 @@ static void an_error_means_the_same_in_every_servers_words(void **state)
     }
 }
 
-static void fail_open_covers_neither_refusals_nor_what_nobody_knows(void **state)
+TEST(fail_open_covers_neither_refusals_nor_what_nobody_knows, PLAIN)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(answers); i++) {
         for (size_t how = 0; how < COUNT(tries); how++) {
             is_answered(i, how, true);
@@ -635,9 +623,8 @@ static void fail_open_covers_neither_refusals_nor_what_nobody_knows(void **state
 }
 
 /* One attempt without a fence may be a plain SET, to which a server says the same. */
-static void a_plain_set_is_refused_in_the_same_words(void **state)
+TEST(a_plain_set_is_refused_in_the_same_words, PLAIN)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(answers); i++) {
         for (int fail_open = 0; fail_open < 2; fail_open++) {
             struct world *world = world_begin();
@@ -662,12 +649,11 @@ static void a_plain_set_is_refused_in_the_same_words(void **state)
 }
 
 /* Bytes that are no answer at all are no outage either. */
-static void fail_open_covers_no_rubbish(void **state)
+TEST(fail_open_covers_no_rubbish, PLAIN)
 {
     static const char *const rubbish[] = {"HTTP/1.1 400 Bad Request\r\n\r\n", "+OK\r\n", "$-1\r\n",
                                           "*1\r\n:7\r\n"};
     dlock_options options = {.expiry_ms = 10000, .fail_open = true};
-    (void)state;
     for (size_t i = 0; i < COUNT(rubbish); i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -679,10 +665,9 @@ static void fail_open_covers_no_rubbish(void **state)
 }
 
 /* A login that is refused, and somebody who holds it: the server can tell. */
-static void fail_open_covers_no_wrong_password_and_no_holder(void **state)
+TEST(fail_open_covers_no_wrong_password_and_no_holder, PLAIN)
 {
     static const dlock_config wrong = {.password = "wrong"};
-    (void)state;
     for (size_t how = 0; how < COUNT(tries); how++) {
         struct world *world = world_begin();
         dlock_factory *factory;
@@ -823,11 +808,10 @@ static int speaks_redis_70(void **state)
 }
 
 /* Taken, refused to another, waited for, handed over, renewed, given back. */
-static void a_lock_works_on_every_server_that_can_do_it(void **state)
+TEST(a_lock_works_on_every_server_that_can_do_it, PLAIN)
 {
     static const enum dialect able[] = {REDIS_70, REDIS_62, DRAGONFLY, KVROCKS};
     static const dlock_options renewed = {.expiry_ms = 3000, .wait_ms = 60000, .auto_renew = true};
-    (void)state;
     for (size_t i = 0; i < COUNT(able); i++) {
         struct crowd *crowd = speaks(able[i], 4);
         struct call *first = crowd_take(crowd, 0, "k", &renewed);
@@ -859,13 +843,12 @@ static void a_lock_works_on_every_server_that_can_do_it(void **state)
     }
 }
 
-static void a_server_that_cannot_do_it_says_so_at_once(void **state)
+TEST(a_server_that_cannot_do_it_says_so_at_once, PLAIN)
 {
     static const struct {
         enum dialect dialect;
         const char *says;
     } unable[] = {{NO_ZADD, "denies"}, {REDIS_60, "6.2"}};
-    (void)state;
     for (size_t i = 0; i < COUNT(unable); i++) {
         for (size_t how = 0; how < COUNT(tries); how++) {
             for (int fail_open = 0; fail_open < 2; fail_open++) {
@@ -885,11 +868,10 @@ static void a_server_that_cannot_do_it_says_so_at_once(void **state)
 }
 
 /* The address leads to the new master by then. A waiter keeps its place, a holder its lock. */
-static void a_demoted_master_is_left_whatever_it_says(void **state)
+TEST(a_demoted_master_is_left_whatever_it_says, PLAIN)
 {
     static const enum dialect able[] = {REDIS_70, REDIS_62, DRAGONFLY, KVROCKS};
     static const dlock_options renewed = {.expiry_ms = 3000, .wait_ms = 60000, .auto_renew = true};
-    (void)state;
     for (size_t i = 0; i < COUNT(able); i++) {
         struct crowd *crowd = speaks(able[i], 2);
         struct world *world = crowd->world;
@@ -952,9 +934,8 @@ static int64_t degraded(dlock_factory *factory, const dlock_options *options)
     return the_world.now - began;
 }
 
-static void a_hundred_calls_in_an_outage_cost_one_second(void **state)
+TEST(a_hundred_calls_in_an_outage_cost_one_second, PLAIN)
 {
-    (void)state;
     for (int outage = 0; outage < OUTAGES; outage++) {
         struct world *world = world_begin();
         dlock_factory *factory = outage_begins(world, (enum outage)outage);
@@ -970,9 +951,8 @@ static void a_hundred_calls_in_an_outage_cost_one_second(void **state)
 }
 
 /* Requests come every 20 ms, as long as none has to wait. */
-static void one_call_a_second_still_asks(void **state)
+TEST(one_call_a_second_still_asks, PLAIN)
 {
-    (void)state;
     for (int outage = 0; outage < OUTAGES; outage++) {
         struct world *world = world_begin();
         dlock_factory *factory = outage_begins(world, (enum outage)outage);
@@ -1003,11 +983,10 @@ static void one_call_a_second_still_asks(void **state)
 }
 
 /* While one asks, which may take a second, the others go on without. */
-static void only_one_of_many_asks(void **state)
+TEST(only_one_of_many_asks, PLAIN)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
-    (void)state;
     crowd_release(crowd_take(crowd, 0, "before", &no_wait));
     crowd_run(crowd, 100);
     server_stops(world);
@@ -1033,9 +1012,8 @@ static void only_one_of_many_asks(void **state)
     crowd_close(crowd);
 }
 
-static void a_server_that_is_heard_again_is_asked_again(void **state)
+TEST(a_server_that_is_heard_again_is_asked_again, PLAIN)
 {
-    (void)state;
     for (int outage = 0; outage < OUTAGES; outage++) {
         for (int64_t at = 0; at < 2500; at += 170) {
             struct world *world = world_begin();
@@ -1065,11 +1043,10 @@ static void a_server_that_is_heard_again_is_asked_again(void **state)
 }
 
 /* Whoever it was that heard it: here one who would not go on without a lock. */
-static void any_answer_ends_the_outage(void **state)
+TEST(any_answer_ends_the_outage, PLAIN)
 {
     static const char *const says[] = {NULL, "-LOADING Redis is loading the dataset in memory\r\n",
                                        "-NOPERM no\r\n"};
-    (void)state;
     for (int outage = 0; outage < OUTAGES; outage++) {
         for (size_t i = 0; i < COUNT(says); i++) {
             struct world *world = world_begin();
@@ -1093,11 +1070,10 @@ static void any_answer_ends_the_outage(void **state)
 }
 
 /* Nobody but who asked for it goes on without; and who may wait or retry does so first. */
-static void who_may_wait_or_retry_does_so_first(void **state)
+TEST(who_may_wait_or_retry_does_so_first, PLAIN)
 {
     static const dlock_options waiting = {.expiry_ms = 10000, .wait_ms = 3000, .fail_open = true};
     static const dlock_options retrying = {.expiry_ms = 10000, .retry_count = 3, .fail_open = true};
-    (void)state;
     for (int outage = 0; outage < OUTAGES; outage++) {
         bool frozen = outage == FROZEN || outage == FROZEN_LATER;
         struct world *world = world_begin();
@@ -1125,12 +1101,11 @@ static void who_may_wait_or_retry_does_so_first(void **state)
 }
 
 /* "Later" is an answer: the next one asks again, and may be luckier. */
-static void a_server_that_says_later_is_asked_by_everybody(void **state)
+TEST(a_server_that_says_later_is_asked_by_everybody, PLAIN)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_answer(world, DLOCKI_COMMAND_ASK, "-LOADING Redis is loading the dataset in memory\r\n")
         ->times = 20;
     for (int i = 1; i <= 20; i++) {
@@ -1143,40 +1118,8 @@ static void a_server_that_says_later_is_asked_by_everybody(void **state)
     world_close_clean(world, factory);
 }
 
-#define PLAIN(test) cmocka_unit_test_setup(test, speaks_redis_70)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        PLAIN(a_busy_factory_leaves_a_replica_too),
-        PLAIN(three_hundred_who_wait_begin_five_connections_a_second),
-        PLAIN(who_does_not_wait_shares_the_five),
-        PLAIN(names_are_looked_up_five_times_a_second_at_most),
-        PLAIN(who_holds_locks_shares_the_five),
-        PLAIN(a_server_that_comes_up_late_finds_all_who_wait_at_once),
-        PLAIN(a_server_that_is_a_little_late_is_no_reason_to_give_up),
-        PLAIN(the_pauses_of_who_waits_grow_to_a_second),
-        PLAIN(who_does_not_wait_is_served_as_soon_as_the_five_allow),
-        PLAIN(who_has_just_come_need_not_wait_for_their_pause),
-        PLAIN(closing_need_not_wait_for_any_pause),
-        PLAIN(after_a_connection_that_served_the_next_one_is_made_at_once),
-        PLAIN(one_lost_packet_is_not_no_server),
-        PLAIN(an_error_means_the_same_in_every_servers_words),
-        PLAIN(fail_open_covers_neither_refusals_nor_what_nobody_knows),
-        PLAIN(a_plain_set_is_refused_in_the_same_words),
-        PLAIN(fail_open_covers_no_rubbish),
-        PLAIN(fail_open_covers_no_wrong_password_and_no_holder),
-        PLAIN(a_lock_works_on_every_server_that_can_do_it),
-        PLAIN(a_server_that_cannot_do_it_says_so_at_once),
-        PLAIN(a_demoted_master_is_left_whatever_it_says),
-        PLAIN(a_hundred_calls_in_an_outage_cost_one_second),
-        PLAIN(one_call_a_second_still_asks),
-        PLAIN(only_one_of_many_asks),
-        PLAIN(a_server_that_is_heard_again_is_asked_again),
-        PLAIN(any_answer_ends_the_outage),
-        PLAIN(who_may_wait_or_retry_does_so_first),
-        PLAIN(a_server_that_says_later_is_asked_by_everybody),
-    };
     watchdog(300);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

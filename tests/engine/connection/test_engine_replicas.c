@@ -22,9 +22,8 @@ static void end(struct crowd *crowd)
     crowd_close(crowd);
 }
 
-static void a_lock_and_its_extension_count_if_enough_replicas_know(void **state)
+TEST(a_lock_and_its_extension_count_if_enough_replicas_know)
 {
-    (void)state;
     for (int replicas = 0; replicas <= REPLICAS + 1; replicas++) {
         struct crowd *crowd = begin();
         struct call *call = crowd_take(crowd, 0, "k", &lease);
@@ -54,11 +53,10 @@ static void a_lock_and_its_extension_count_if_enough_replicas_know(void **state)
 }
 
 /* The lock is on the server, and whether replicas know it will never be said. */
-static void who_waits_for_replicas_goes_on_when_the_connection_ends(void **state)
+TEST(who_waits_for_replicas_goes_on_when_the_connection_ends)
 {
     struct crowd *crowd = begin();
     struct call *call;
-    (void)state;
     crowd_release(crowd_take(crowd, 0, "k", &lease));
     crowd_run(crowd, 2 * LATENCY);
     world_fault(crowd->world, FAULT_DROP_REPLY, DLOCKI_COMMAND_WAIT);
@@ -75,11 +73,10 @@ static void who_waits_for_replicas_goes_on_when_the_connection_ends(void **state
 }
 
 /* And nobody keeps the lock. */
-static void who_waits_for_replicas_may_be_cancelled(void **state)
+TEST(who_waits_for_replicas_may_be_cancelled)
 {
     struct crowd *crowd = begin();
     struct call *call;
-    (void)state;
     world_fault(crowd->world, FAULT_DELAY, DLOCKI_COMMAND_WAIT)->delay_ms = 100;
     call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 10 * LATENCY);
@@ -93,13 +90,12 @@ static void who_waits_for_replicas_may_be_cancelled(void **state)
 }
 
 /* A server that has become a replica meanwhile, or lets nobody ask. */
-static void what_cannot_be_asked_is_not_believed(void **state)
+TEST(what_cannot_be_asked_is_not_believed)
 {
     static const char *const answers[] = {
         "-ERR WAIT cannot be used with replica instances.\r\n",
         "-NOPERM this user has no permissions to run the 'wait' command\r\n",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
         struct crowd *crowd = begin();
         struct call *call;
@@ -116,11 +112,5 @@ static void what_cannot_be_asked_is_not_believed(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lock_and_its_extension_count_if_enough_replicas_know),
-        cmocka_unit_test(who_waits_for_replicas_goes_on_when_the_connection_ends),
-        cmocka_unit_test(who_waits_for_replicas_may_be_cancelled),
-        cmocka_unit_test(what_cannot_be_asked_is_not_believed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

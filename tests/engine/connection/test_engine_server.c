@@ -6,11 +6,10 @@ static const dlock_options thrice = {.expiry_ms = 10000, .retry_count = 2};
 
 /* ------------------------------------------------------------------------ a refused handshake */
 
-static void a_refused_auth_is_refused_once_and_the_grant_behind_it_undone(void **state)
+TEST(a_refused_auth_is_refused_once_and_the_grant_behind_it_undone)
 {
     static const dlock_config wrong = {.password = "wrong"};
     static const char *const urls[] = {"redis://model", "redis://model/3"};
-    (void)state;
     for (int needless = 0; needless < 2; needless++) {
         for (int i = 0; i < 2; i++) {
             struct world *world = world_begin();
@@ -30,12 +29,11 @@ static void a_refused_auth_is_refused_once_and_the_grant_behind_it_undone(void *
     }
 }
 
-static void a_refused_select_is_undone_where_the_grant_was_set(void **state)
+TEST(a_refused_select_is_undone_where_the_grant_was_set)
 {
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->url = "redis://model/99";
     factory = world_open(world, NULL);
     world_answer(world, DLOCKI_COMMAND_SELECT, "-ERR DB index is out of range\r\n");
@@ -49,12 +47,11 @@ static void a_refused_select_is_undone_where_the_grant_was_set(void **state)
     world_close_clean(world, factory);
 }
 
-static void what_is_unknown_behind_a_refused_handshake_is_undone(void **state)
+TEST(what_is_unknown_behind_a_refused_handshake_is_undone)
 {
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->url = "redis://model/99";
     factory = world_open(world, NULL);
     world_answer(world, DLOCKI_COMMAND_SELECT, "-ERR DB index is out of range\r\n");
@@ -64,11 +61,10 @@ static void what_is_unknown_behind_a_refused_handshake_is_undone(void **state)
 }
 
 /* A release that was lost with its connection; the next one is refused, and ends. */
-static void a_refused_handshake_does_not_forget_what_stands_from_before(void **state)
+TEST(a_refused_handshake_does_not_forget_what_stands_from_before)
 {
     static const dlock_config config = {.client_name = "me"};
     static const char *const ends[] = {"*1\r\n*1\r\n", ""};
-    (void)state;
     for (int i = 0; i < 2; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, &config);
@@ -86,13 +82,12 @@ static void a_refused_handshake_does_not_forget_what_stands_from_before(void **s
     }
 }
 
-static void what_stands_in_two_databases_is_undone_in_both(void **state)
+TEST(what_stands_in_two_databases_is_undone_in_both)
 {
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
     struct fault *fault;
-    (void)state;
     world->url = "redis://model/3";
     factory = world_open(world, NULL);
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK);
@@ -104,12 +99,11 @@ static void what_stands_in_two_databases_is_undone_in_both(void **state)
 }
 
 /* The answer of a database that was not selected says nothing of a debt in another. */
-static void an_undo_behind_a_refused_handshake_is_not_believed(void **state)
+TEST(an_undo_behind_a_refused_handshake_is_not_believed)
 {
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->url = "redis://localhost/3";
     factory = world_open(world, NULL);
     world_fault(world, FAULT_ANSWER_AFTER, DLOCKI_COMMAND_ASK)->text = "-WEIRD thing\r\n";
@@ -131,12 +125,11 @@ static void an_undo_behind_a_refused_handshake_is_not_believed(void **state)
 }
 
 /* A release that cannot be heard where the lock stands: refused, and owed all the same. */
-static void a_release_behind_a_refused_handshake_stays_owed(void **state)
+TEST(a_release_behind_a_refused_handshake_stays_owed)
 {
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock;
-    (void)state;
     world->url = "redis://localhost/3";
     world->database = 3;
     factory = world_open(world, NULL);
@@ -155,14 +148,13 @@ static void a_release_behind_a_refused_handshake_stays_owed(void **state)
 }
 
 /* Debts wait for a password that is right again, and do not hammer a server meanwhile. */
-static void debts_behind_a_refused_handshake_do_not_spin(void **state)
+TEST(debts_behind_a_refused_handshake_do_not_spin)
 {
     static const dlock_config config = {.password = "secret"};
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
     int connects;
-    (void)state;
     world->password = "secret";
     world->needs_password = true;
     factory = world_open(world, &config);
@@ -177,12 +169,11 @@ static void debts_behind_a_refused_handshake_do_not_spin(void **state)
 
 /* ------------------------------------------------------------------------- what a server says */
 
-static void noscript_is_answered_by_the_script_once(void **state)
+TEST(noscript_is_answered_by_the_script_once)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     memset(world->loaded, 0, sizeof world->loaded);
     hold(factory, &lock);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), 2);
@@ -201,12 +192,11 @@ static void noscript_is_answered_by_the_script_once(void **state)
     world_close_clean(world, factory);
 }
 
-static void an_undo_needs_no_second_chance(void **state)
+TEST(an_undo_needs_no_second_chance)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK)->times = 2;
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     memset(world->loaded, 0, sizeof world->loaded);
@@ -217,13 +207,12 @@ static void an_undo_needs_no_second_chance(void **state)
 }
 
 /* The server that lost the scripts is told them once, not at every attempt. */
-static void later_attempts_need_no_script_again(void **state)
+TEST(later_attempts_need_no_script_again)
 {
     static const dlock_options many = {.retry_count = 20, .no_queue = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     memset(world->loaded, 0, sizeof world->loaded);
     world_hold(world, "k", 1000000);
     assert_no(dlock_acquire(factory, &lock, "k", &many), &lock, DLOCK_BUSY);
@@ -232,12 +221,11 @@ static void later_attempts_need_no_script_again(void **state)
     world_close_clean(world, factory);
 }
 
-static void an_endless_noscript_ends(void **state)
+TEST(an_endless_noscript_ends)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->latency_ms = 1;
     hold(factory, &lock);
     world_answer(world, ANY_COMMAND, "-NOSCRIPT No matching script.\r\n")->times = 0;
@@ -251,13 +239,12 @@ static void an_endless_noscript_ends(void **state)
 }
 
 /* NOSCRIPT that arrives after the call was given up: the body must not be sent, its undo was. */
-static void no_script_is_sent_behind_its_own_undo(void **state)
+TEST(no_script_is_sent_behind_its_own_undo)
 {
     static const dlock_options brief = {.expiry_ms = 60000, .wait_ms = 100};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     memset(world->loaded, 0, sizeof world->loaded);
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_ASK)->delay_ms = 300;
     assert_no(dlock_acquire(factory, &lock, "k", &brief), &lock, DLOCK_UNREACHABLE);
@@ -312,9 +299,8 @@ static const struct {
 };
 
 /* Not executed, though nobody can know that of a word that is unknown. */
-static void to_c11_an_error_is_classed_by_its_first_word(void **state)
+TEST(to_c11_an_error_is_classed_by_its_first_word)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
         for (int attempts = 1; attempts <= 3; attempts += 2) {
             struct world *world = world_begin();
@@ -336,9 +322,8 @@ static void to_c11_an_error_is_classed_by_its_first_word(void **state)
     }
 }
 
-static void c5_a_release_that_is_told_later_stays_owed(void **state)
+TEST(c5_a_release_that_is_told_later_stays_owed)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -363,12 +348,11 @@ static void c5_a_release_that_is_told_later_stays_owed(void **state)
 }
 
 /* An operation that the server did before it complained is undone, never a success. */
-static void an_error_after_the_first_write_is_undone(void **state)
+TEST(an_error_after_the_first_write_is_undone)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_ANSWER_AFTER, DLOCKI_COMMAND_ASK)->text = "-WEIRD thing happened\r\n";
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     works_again(factory, "other");
@@ -381,12 +365,11 @@ static void an_error_after_the_first_write_is_undone(void **state)
 }
 
 /* What was certainly not executed needs no undo, and the next try keeps its owner. */
-static void what_was_not_executed_is_not_undone(void **state)
+TEST(what_was_not_executed_is_not_undone)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_answer(world, DLOCKI_COMMAND_ASK, "-LOADING data\r\n")->times = 2;
     assert_yes(dlock_acquire(factory, &lock, "k", &thrice), &lock);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 0);
@@ -395,12 +378,11 @@ static void what_was_not_executed_is_not_undone(void **state)
 }
 
 /* But "later" to the second ask says nothing about a first one that was lost. */
-static void later_does_not_forget_an_earlier_doubt(void **state)
+TEST(later_does_not_forget_an_earlier_doubt)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK);
     world_answer(world, DLOCKI_COMMAND_ASK, "-OOM x\r\n");
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
@@ -408,12 +390,11 @@ static void later_does_not_forget_an_earlier_doubt(void **state)
     assert_int_equal(world_nth(world, DLOCKI_COMMAND_RELEASE, 0)->result, 1);
 }
 
-static void a_replica_is_left_and_the_name_looked_up_again(void **state)
+TEST(a_replica_is_left_and_the_name_looked_up_again)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     const dlock_options slowly = {.retry_count = 2, .retry_delay_ms = DLOCKI_DIAL_MS};
     world_answer(world, DLOCKI_COMMAND_ASK, "-READONLY x\r\n");
     assert_yes(dlock_acquire(factory, &lock, "k", &slowly), &lock);
@@ -422,11 +403,10 @@ static void a_replica_is_left_and_the_name_looked_up_again(void **state)
     world_close_clean(world, factory);
 }
 
-static void turned_away_at_the_door_is_later_with_growing_pauses(void **state)
+TEST(turned_away_at_the_door_is_later_with_growing_pauses)
 {
     static const dlock_options many = {.retry_count = 12};
     static const dlock_config config = {.password = "secret"};
-    (void)state;
     for (int greeted = 0; greeted < 2; greeted++) {
         struct world *world = world_begin();
         dlock_factory *factory;
@@ -459,22 +439,20 @@ static void greet_and_hang_up(struct world *world, int attempts)
     world_close_clean(world, factory);
 }
 
-static void a_connection_that_only_greets_is_a_failed_one(void **state)
+TEST(a_connection_that_only_greets_is_a_failed_one)
 {
-    (void)state;
     greet_and_hang_up(world_begin(), 4);
 }
 
 /* By then so much is owed on that key that the ask does not fit behind it. */
-static void it_ends_however_much_is_owed(void **state)
+TEST(it_ends_however_much_is_owed)
 {
-    (void)state;
     greet_and_hang_up(world_begin(), 12);
 }
 
 /* -------------------------------------------------------------------------- bytes and secrets */
 
-static void bytes_that_no_redis_sends_are_protocol_within_fixed_memory(void **state)
+TEST(bytes_that_no_redis_sends_are_protocol_within_fixed_memory)
 {
     static const char *const texts[] = {"HTTP/1.1 400 Bad Request\r\n\r\n",
                                         "\x15\x03\x01\x02\x02\x16",
@@ -509,7 +487,6 @@ static void bytes_that_no_redis_sends_are_protocol_within_fixed_memory(void **st
                                         "*1\r\n:4\r\n",
                                         "*1\r\n:-1\r\n",
                                         "*4\r\n:1\r\n:5\r\n:7\r\n:99999999999999999999\r\n"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -521,7 +498,7 @@ static void bytes_that_no_redis_sends_are_protocol_within_fixed_memory(void **st
     }
 }
 
-static void endless_bytes_end_in_time_and_memory(void **state)
+TEST(endless_bytes_end_in_time_and_memory)
 {
     static const char *const texts[] = {"*2147483647\r\n",
                                         "$2147483000\r\nxxxx",
@@ -532,7 +509,6 @@ static void endless_bytes_end_in_time_and_memory(void **state)
                                         "a",
                                         "$60000\r\n",
                                         "\r\n"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         for (int verb = 0; verb < 3; verb++) {
             static const int kinds[] = {DLOCKI_COMMAND_ASK, DLOCKI_COMMAND_EXTEND,
@@ -555,13 +531,12 @@ static void endless_bytes_end_in_time_and_memory(void **state)
     }
 }
 
-static void a_long_error_is_cut_and_says_nothing(void **state)
+TEST(a_long_error_is_cut_and_says_nothing)
 {
     static char text[70000];
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     memset(text, '\x1b', sizeof text);
     memcpy(text, "-NOPERM ", 8);
     memcpy(text + sizeof text - 3, "\r\n", 3);
@@ -574,7 +549,7 @@ static void a_long_error_is_cut_and_says_nothing(void **state)
     world_close_clean(world, factory);
 }
 
-static void no_text_repeats_what_a_server_quotes(void **state)
+TEST(no_text_repeats_what_a_server_quotes)
 {
     static const int kinds[] = {DLOCKI_COMMAND_AUTH, DLOCKI_COMMAND_ASK, DLOCKI_COMMAND_EXTEND,
                                 DLOCKI_COMMAND_RELEASE};
@@ -586,7 +561,6 @@ static void no_text_repeats_what_a_server_quotes(void **state)
         "+quoted hush dl1-00\r\n",
         "quoted hush dl1-00\r\n"};
     static const dlock_config config = {.username = "me", .password = "hush"};
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         for (size_t j = 0; j < sizeof kinds / sizeof *kinds; j++) {
             struct world *world = world_begin();
@@ -611,13 +585,12 @@ static void no_text_repeats_what_a_server_quotes(void **state)
 }
 
 /* The password was not taken, so that the database is not selected either: it is said once. */
-static void a_handshake_that_is_refused_twice_is_refused_for_the_first_reason(void **state)
+TEST(a_handshake_that_is_refused_twice_is_refused_for_the_first_reason)
 {
     static const dlock_config wrong = {.password = "wrong"};
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->url = "redis://model/3";
     world->password = "right";
     world->needs_password = true;
@@ -629,10 +602,9 @@ static void a_handshake_that_is_refused_twice_is_refused_for_the_first_reason(vo
 }
 
 /* What was granted in the wrong database can be undone on that connection only. */
-static void what_stands_behind_a_refused_handshake_lapses_with_the_connection(void **state)
+TEST(what_stands_behind_a_refused_handshake_lapses_with_the_connection)
 {
     static const enum fault_kind ends[] = {FAULT_CLOSE_BEFORE, FAULT_DEAF};
-    (void)state;
     for (int i = 0; i < 2; i++) {
         struct world *world = world_begin();
         dlock_factory *factory;
@@ -685,53 +657,19 @@ static void acquires_after_an_abandoned_connection(bool fail_open)
     world_close_clean(world, factory);
 }
 
-static void a_connection_that_nobody_waited_for_is_made_anew(void **state)
+TEST(a_connection_that_nobody_waited_for_is_made_anew)
 {
-    (void)state;
     acquires_after_an_abandoned_connection(false);
 }
 
 /* After an outage, fail_open polls before it decides whether to try the server. */
-static void fail_open_does_not_trust_an_abandoned_connection(void **state)
+TEST(fail_open_does_not_trust_an_abandoned_connection)
 {
-    (void)state;
     acquires_after_an_abandoned_connection(true);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(fail_open_does_not_trust_an_abandoned_connection),
-        cmocka_unit_test(a_connection_that_nobody_waited_for_is_made_anew),
-        cmocka_unit_test(a_refused_auth_is_refused_once_and_the_grant_behind_it_undone),
-        cmocka_unit_test(a_refused_select_is_undone_where_the_grant_was_set),
-        cmocka_unit_test(what_is_unknown_behind_a_refused_handshake_is_undone),
-        cmocka_unit_test(a_refused_handshake_does_not_forget_what_stands_from_before),
-        cmocka_unit_test(what_stands_in_two_databases_is_undone_in_both),
-        cmocka_unit_test(an_undo_behind_a_refused_handshake_is_not_believed),
-        cmocka_unit_test(a_release_behind_a_refused_handshake_stays_owed),
-        cmocka_unit_test(debts_behind_a_refused_handshake_do_not_spin),
-        cmocka_unit_test(noscript_is_answered_by_the_script_once),
-        cmocka_unit_test(an_undo_needs_no_second_chance),
-        cmocka_unit_test(later_attempts_need_no_script_again),
-        cmocka_unit_test(an_endless_noscript_ends),
-        cmocka_unit_test(no_script_is_sent_behind_its_own_undo),
-        cmocka_unit_test(to_c11_an_error_is_classed_by_its_first_word),
-        cmocka_unit_test(c5_a_release_that_is_told_later_stays_owed),
-        cmocka_unit_test(an_error_after_the_first_write_is_undone),
-        cmocka_unit_test(what_was_not_executed_is_not_undone),
-        cmocka_unit_test(later_does_not_forget_an_earlier_doubt),
-        cmocka_unit_test(a_replica_is_left_and_the_name_looked_up_again),
-        cmocka_unit_test(turned_away_at_the_door_is_later_with_growing_pauses),
-        cmocka_unit_test(a_connection_that_only_greets_is_a_failed_one),
-        cmocka_unit_test(it_ends_however_much_is_owed),
-        cmocka_unit_test(bytes_that_no_redis_sends_are_protocol_within_fixed_memory),
-        cmocka_unit_test(endless_bytes_end_in_time_and_memory),
-        cmocka_unit_test(a_long_error_is_cut_and_says_nothing),
-        cmocka_unit_test(no_text_repeats_what_a_server_quotes),
-        cmocka_unit_test(a_handshake_that_is_refused_twice_is_refused_for_the_first_reason),
-        cmocka_unit_test(what_stands_behind_a_refused_handshake_lapses_with_the_connection),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -80,24 +80,21 @@ static void hand_off_however_bytes_come(int version, enum demand demand)
     }
 }
 
-static void bytes_may_come_and_go_as_they_like(void **state)
+TEST(bytes_may_come_and_go_as_they_like)
 {
-    (void)state;
     hand_off_however_bytes_come(TLS1_2_VERSION, NOTHING);
     hand_off_however_bytes_come(TLS1_3_VERSION, NOTHING);
 }
 
-static void the_server_may_ask_for_new_keys_before_each_answer(void **state)
+TEST(the_server_may_ask_for_new_keys_before_each_answer)
 {
-    (void)state;
     hand_off_however_bytes_come(TLS1_3_VERSION, NEW_KEYS);
     hand_off_however_bytes_come(TLS1_3_VERSION, NEW_KEYS_BOTH_WAYS);
 }
 
 /* With TLS 1.2. It is told no, and this one hangs up then. */
-static void a_server_that_wants_a_new_handshake_gets_a_new_connection(void **state)
+TEST(a_server_that_wants_a_new_handshake_gets_a_new_connection)
 {
-    (void)state;
     for (int skip = 0; skip < 3; skip++) {
         struct crowd *crowd = two_begin(TLS1_2_VERSION);
         struct call *call;
@@ -115,10 +112,9 @@ static void a_server_that_wants_a_new_handshake_gets_a_new_connection(void **sta
 }
 
 /* What OpenSSL has taken from the socket no poll tells of. */
-static void many_answers_may_come_at_once(void **state)
+TEST(many_answers_may_come_at_once)
 {
     enum { CALLS = 30 };
-    (void)state;
     for (int i = 0; i < 2; i++) {
         struct crowd *crowd = two_begin(versions[i]);
         char keys[CALLS][16];
@@ -154,10 +150,9 @@ static void one_round(dlock_factory *factory)
 }
 
 /* In the handshake that is UNREACHABLE; later the call goes on by another connection. */
-static void a_connection_may_break_behind_any_byte(void **state)
+TEST(a_connection_may_break_behind_any_byte)
 {
     enum { STEP = 19 };
-    (void)state;
     for (size_t i = 0; i < 4; i++) {
         bool broke = true;
         for (size_t at = i + 1; broke; at += STEP) {
@@ -181,9 +176,8 @@ static void a_connection_may_break_behind_any_byte(void **state)
 }
 
 /* With a word, without, and by a reset. */
-static void a_server_may_hang_up_in_any_way(void **state)
+TEST(a_server_may_hang_up_in_any_way)
 {
-    (void)state;
     for (int way = 0; way < 6; way++) {
         struct world *world;
         dlock_factory *factory = one_begin(&world, versions[way % 2]);
@@ -201,9 +195,8 @@ static void a_server_may_hang_up_in_any_way(void **state)
 }
 
 /* Its alert has come when the first command finds the connection closed. */
-static void a_server_that_wants_a_certificate_is_heard(void **state)
+TEST(a_server_that_wants_a_certificate_is_heard)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         struct world *world;
         dlock_factory *factory = one_begin(&world, versions[i % 2]);
@@ -218,9 +211,8 @@ static void a_server_that_wants_a_certificate_is_heard(void **state)
 }
 
 /* OpenSSL's queue of errors is the thread's, and what lies in it need not be ours. */
-static void errors_of_the_program_are_its_own(void **state)
+TEST(errors_of_the_program_are_its_own)
 {
-    (void)state;
     for (int i = 0; i < 2; i++) {
         struct world *world;
         dlock_factory *factory = one_begin(&world, versions[i]);
@@ -239,10 +231,9 @@ static void errors_of_the_program_are_its_own(void **state)
     }
 }
 
-static void the_name_in_a_certificate_has_a_limit(void **state)
+TEST(the_name_in_a_certificate_has_a_limit)
 {
     char name[DLOCKI_HOST_MAX + 2] = "";
-    (void)state;
     memset(name, 'n', DLOCKI_HOST_MAX + 1);
     for (int i = 0; i < 2; i++) {
         struct world *world = world_begin();
@@ -256,7 +247,7 @@ static void the_name_in_a_certificate_has_a_limit(void **state)
     }
 }
 
-static void a_final_dot_is_left_out_of_the_name_check_and_of_sni(void **state)
+TEST(a_final_dot_is_left_out_of_the_name_check_and_of_sni)
 {
     static const struct {
         const char *url;
@@ -267,7 +258,6 @@ static void a_final_dot_is_left_out_of_the_name_check_and_of_sni(void **state)
         {"rediss://other.:6379", NULL, false},     {"rediss://model:6379", ".", false},
         {"rediss://model:6379", "model..", false},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct world *world = world_begin();
         dlock_config config = secured_begin(world, TLS1_3_VERSION);
@@ -288,7 +278,7 @@ static void a_final_dot_is_left_out_of_the_name_check_and_of_sni(void **state)
 }
 
 /* What the server is, or wants, and what is to be changed. */
-static void each_reason_says_what_helps(void **state)
+TEST(each_reason_says_what_helps)
 {
     static const struct {
         long verified;
@@ -321,7 +311,6 @@ static void each_reason_says_what_helps(void **state)
         {X509_V_OK, SSL_R_UNSUPPORTED_PROTOCOL, "1.2"},
         {X509_V_OK, SSL_R_TLSV1_ALERT_PROTOCOL_VERSION, "1.2"},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         assert_non_null(
             strstr(dlocki_tls_says(cases[i].verified, cases[i].reason, &(const char *){""}),
@@ -365,11 +354,10 @@ static void count_free(void *memory, const char *file, int line)
 
 /* The first rounds fill what OpenSSL keeps for the whole program. The server's ends are there until
  * their places are taken. */
-static void a_closed_factory_leaves_nothing_with_openssl(void **state)
+TEST(a_closed_factory_leaves_nothing_with_openssl)
 {
     enum { ROUNDS = 10, WARM = 4 };
     int64_t left[ROUNDS];
-    (void)state;
     for (int i = 0; i < ROUNDS; i++) {
         struct world *world;
         dlock_factory *factory = one_begin(&world, versions[i % 2]);
@@ -384,10 +372,9 @@ static void a_closed_factory_leaves_nothing_with_openssl(void **state)
 
 /* Whatever OpenSSL finds no memory for, a factory is open or it is not. Of a directory that was not
  * noted nobody can say why. */
-static void without_memory_nothing_is_opened(void **state)
+TEST(without_memory_nothing_is_opened)
 {
     bool opened = false;
-    (void)state;
     for (int64_t i = 0; !opened; i++) {
         struct world *world = world_begin();
         dlock_config config = secured_begin(world, TLS1_3_VERSION);
@@ -414,11 +401,10 @@ static int child_closes_and_frees_nothing(void *factory)
 }
 
 /* Another thread may have been replacing the certificates at the moment of the fork. */
-static void a_child_forked_during_a_call_leaves_the_certificates_alone(void **state)
+TEST(a_child_forked_during_a_call_leaves_the_certificates_alone)
 {
     dlock_config config = secured_begin(world_begin(), TLS1_3_VERSION);
     dlock_factory *factory = open_factory("rediss://localhost", &config);   /* never connects */
-    (void)state;
     assert_int_equal(child_wait(child_start(child_closes_and_frees_nothing, factory)), 0);
     dlock_close(factory);
 }
@@ -433,10 +419,9 @@ static void grant_on_wait(struct world *world)
 
 /* The next connection has some again. What fails in the handshake itself looks as if the server had
  * broken it off, which has no memory here either. */
-static void without_memory_no_connection_is_secured(void **state)
+TEST(without_memory_no_connection_is_secured)
 {
     int refused = 0;
-    (void)state;
     for (grants = 0; refused == grants; grants++) {
         struct world *world;
         dlock_factory *factory = one_begin(&world, TLS1_3_VERSION);
@@ -453,25 +438,8 @@ static void without_memory_no_connection_is_secured(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bytes_may_come_and_go_as_they_like),
-        cmocka_unit_test(many_answers_may_come_at_once),
-        cmocka_unit_test(the_server_may_ask_for_new_keys_before_each_answer),
-        cmocka_unit_test(a_server_that_wants_a_new_handshake_gets_a_new_connection),
-        cmocka_unit_test(a_connection_may_break_behind_any_byte),
-        cmocka_unit_test(a_server_may_hang_up_in_any_way),
-        cmocka_unit_test(a_server_that_wants_a_certificate_is_heard),
-        cmocka_unit_test(errors_of_the_program_are_its_own),
-        cmocka_unit_test(the_name_in_a_certificate_has_a_limit),
-        cmocka_unit_test(a_final_dot_is_left_out_of_the_name_check_and_of_sni),
-        cmocka_unit_test(each_reason_says_what_helps),
-        cmocka_unit_test(a_closed_factory_leaves_nothing_with_openssl),
-        cmocka_unit_test(a_child_forked_during_a_call_leaves_the_certificates_alone),
-        cmocka_unit_test(without_memory_nothing_is_opened),
-        cmocka_unit_test(without_memory_no_connection_is_secured),
-    };
     if (CRYPTO_set_mem_functions(count_malloc, count_realloc, count_free) != 1) {
         return 1;   /* it has allocated already */
     }
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

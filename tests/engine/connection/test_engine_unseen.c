@@ -50,11 +50,10 @@ static void answers(dlock_factory *factory, dlock_lock *held, int verb)
     }
 }
 
-static void a_connection_that_ended_unseen_fails_no_later_call(void **state)
+TEST(a_connection_that_ended_unseen_fails_no_later_call)
 {
     static const int verbs[] = {DLOCKI_EVENT_ACQUIRE, DLOCKI_EVENT_EXTEND, DLOCKI_EVENT_RELEASE,
                                 DLOCKI_EVENT_INSPECT, DLOCKI_EVENT_BREAK};
-    (void)state;
     for (size_t i = 0; i < 2 * (sizeof verbs / sizeof *verbs); i++) {
         struct world *world = world_begin();
         dlock_lock held = DLOCK_INIT;
@@ -72,13 +71,12 @@ static void a_connection_that_ended_unseen_fails_no_later_call(void **state)
 }
 
 /* One more, and no more than that: a server that always hangs up keeps nobody waiting. */
-static void a_connection_made_for_a_call_does_fail_it(void **state)
+TEST(a_connection_made_for_a_call_does_fail_it)
 {
     struct world *world = world_begin();
     dlock_lock held = DLOCK_INIT;
     dlock_lock lock = DLOCK_INIT;
     dlock_factory *factory = begin_with_a_silent_connection(world, &held);
-    (void)state;
     world_cut(world, ON_COMMANDS, NULL);
     world_sleep(world, LONG_AGO);
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_PING)->times = 0;
@@ -131,10 +129,9 @@ static dlock_factory *begin_with_a_new_inbox(struct world *world, int state)
 }
 
 /* The pause behind a failure begins with the connection that failed, not when that is noticed. */
-static void an_inbox_that_ended_unseen_is_replaced_at_once(void **state)
+TEST(an_inbox_that_ended_unseen_is_replaced_at_once)
 {
     static const dlock_options waits = {.expiry_ms = 60000, .wait_ms = DLOCK_FOREVER};
-    (void)state;
     for (int end = 0; end < 3; end++) {
         struct world *world = world_begin();
         dlock_factory *factory =
@@ -157,11 +154,6 @@ static void an_inbox_that_ended_unseen_is_replaced_at_once(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_connection_that_ended_unseen_fails_no_later_call),
-        cmocka_unit_test(a_connection_made_for_a_call_does_fail_it),
-        cmocka_unit_test(an_inbox_that_ended_unseen_is_replaced_at_once),
-    };
     watchdog(60);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -23,9 +23,8 @@ static int64_t acquire_ms(dlock_factory *factory, const char *key)
     return the_world.now - began_at;
 }
 
-static void a_call_waits_for_no_write_unless_a_reply_is_due(void **state)
+TEST(a_call_waits_for_no_write_unless_a_reply_is_due)
 {
-    (void)state;
     dlock_factory *factory = begin_with_stalled_thread();
 
     assert_int_equal(acquire_ms(factory, "k"), FAR_TRIP);
@@ -33,9 +32,8 @@ static void a_call_waits_for_no_write_unless_a_reply_is_due(void **state)
 }
 
 /* Before each blocking call, another call has just been started. */
-static void a_stalled_thread_costs_one_call_one_round_trip(void **state)
+TEST(a_stalled_thread_costs_one_call_one_round_trip)
 {
-    (void)state;
     dlock_factory *factory = begin_with_stalled_thread();
 
     crowd_acquire(&the_crowd, 0, "a", ONCE);
@@ -47,9 +45,8 @@ static void a_stalled_thread_costs_one_call_one_round_trip(void **state)
     crowd_close(&the_crowd);
 }
 
-static void one_of_many_calls_in_a_row_writes_at_once(void **state)
+TEST(one_of_many_calls_in_a_row_writes_at_once)
 {
-    (void)state;
     dlock_factory *factory = begin_with_stalled_thread();
     crowd_acquire(&the_crowd, 0, "a", ONCE);
     factory->handles.arrivals = DLOCKI_WRITE_SHARERS - 1;
@@ -61,10 +58,5 @@ static void one_of_many_calls_in_a_row_writes_at_once(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_call_waits_for_no_write_unless_a_reply_is_due),
-        cmocka_unit_test(a_stalled_thread_costs_one_call_one_round_trip),
-        cmocka_unit_test(one_of_many_calls_in_a_row_writes_at_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

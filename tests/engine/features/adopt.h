@@ -21,9 +21,8 @@ static bool adopt(dlock_lock *lock, const dlock_options *options)
     return adopted;
 }
 
-static void the_owner_and_the_fence_are_kept_and_the_lease_is_extended(void **state)
+TEST(the_owner_and_the_fence_are_kept_and_the_lease_is_extended, SCENE)
 {
-    (void)state;
     uint64_t fence = give_away(arrive(WRITER));
     dlock_lock *lock = new_handle();
     arrive(WRITER);
@@ -39,9 +38,8 @@ static void the_owner_and_the_fence_are_kept_and_the_lease_is_extended(void **st
     assert_picture("--0");
 }
 
-static void a_seat_is_kept_even_if_a_lower_one_is_free_and_a_writer_waits(void **state)
+TEST(a_seat_is_kept_even_if_a_lower_one_is_free_and_a_writer_waits, SCENE)
 {
-    (void)state;
     struct call *first = arrive(3);
     uint64_t fence = give_away(arrive(3));
     dlock_lock *lock = new_handle();
@@ -53,9 +51,8 @@ static void a_seat_is_kept_even_if_a_lower_one_is_free_and_a_writer_waits(void *
     assert_int_equal(dlock_fence(lock), fence);
 }
 
-static void the_options_of_the_adopter_apply(void **state)
+TEST(the_options_of_the_adopter_apply, SCENE)
 {
-    (void)state;
     dlock_info info;
     dlock_lock *lock = new_handle();
     give_away(arrive_with(NULL, OPTIONS(.no_fence = true, .label = "scheduler")));
@@ -66,9 +63,8 @@ static void the_options_of_the_adopter_apply(void **state)
     assert_int_equal(dlock_fence(lock), 0);
 }
 
-static void an_expired_lock_is_lost_and_stays_free(void **state)
+TEST(an_expired_lock_is_lost_and_stays_free, SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     for (int i = 0; i < 8; i++) {
         const dlock_options options = {.expiry_ms = 100, .holders = i / 2 - 1, .no_fence = i % 2};
@@ -79,9 +75,8 @@ static void an_expired_lock_is_lost_and_stays_free(void **state)
     }
 }
 
-static void an_expired_seat_is_lost_although_there_is_room(void **state)
+TEST(an_expired_seat_is_lost_although_there_is_room, SCENE)
 {
-    (void)state;
     arrive(3);
     give_away(arrive_with(NULL, OPTIONS(.expiry_ms = 100, .holders = 3)));
     dlock_lock *lock = new_handle();
@@ -91,9 +86,8 @@ static void an_expired_seat_is_lost_although_there_is_room(void **state)
     assert_picture("0--1");
 }
 
-static void it_does_not_wait_for_another_holder(void **state)
+TEST(it_does_not_wait_for_another_holder, SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     give_away(arrive(WRITER));
     ghost_hold(&the_world, "k", AGES);
@@ -103,9 +97,8 @@ static void it_does_not_wait_for_another_holder(void **state)
     assert_int_equal(world_ticket_count(&the_world), 0);
 }
 
-static void a_reader_cannot_be_adopted_as_a_writer_nor_the_reverse(void **state)
+TEST(a_reader_cannot_be_adopted_as_a_writer_nor_the_reverse, SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     for (int32_t holders = READER; holders <= WRITER; holders++) {
         give_away(arrive(holders));
@@ -115,9 +108,8 @@ static void a_reader_cannot_be_adopted_as_a_writer_nor_the_reverse(void **state)
     }
 }
 
-static void the_value_of_a_shared_key_is_no_owner(void **state)
+TEST(the_value_of_a_shared_key_is_no_owner, SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     arrive(READER);
     strcpy(owner, world_holder(&the_world, "k"));
@@ -125,9 +117,8 @@ static void the_value_of_a_shared_key_is_no_owner(void **state)
     assert_picture("-r");
 }
 
-static void after_a_failure_the_lock_is_untouched_and_the_call_can_be_repeated(void **state)
+TEST(after_a_failure_the_lock_is_untouched_and_the_call_can_be_repeated, SCENE)
 {
-    (void)state;
     static const enum fault_kind faults[] = {FAULT_DROP_REPLY, FAULT_CLOSE_AFTER, FAULT_ANSWER};
     const dlock_options options = {.fail_open = true, .label = "worker"};
     dlock_lock *lock = new_handle();
@@ -145,9 +136,8 @@ static void after_a_failure_the_lock_is_untouched_and_the_call_can_be_repeated(v
     }
 }
 
-static void one_broken_connection_does_not_fail_the_call(void **state)
+TEST(one_broken_connection_does_not_fail_the_call, SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     give_away(arrive(WRITER));
     world_fault(&the_world, FAULT_CLOSE_AFTER, ADOPT);
@@ -155,9 +145,8 @@ static void one_broken_connection_does_not_fail_the_call(void **state)
     assert_string_equal(dlock_owner(lock), owner);
 }
 
-static void the_handle_acquires_with_a_new_owner_afterwards(void **state)
+TEST(the_handle_acquires_with_a_new_owner_afterwards, SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     give_away(arrive(WRITER));
     assert_yes(adopt(lock, NULL), lock);
@@ -168,9 +157,8 @@ static void the_handle_acquires_with_a_new_owner_afterwards(void **state)
     assert_string_not_equal(dlock_owner(lock), owner);
 }
 
-static void an_invalid_owner_is_refused(void **state)
+TEST(an_invalid_owner_is_refused, SCENE)
 {
-    (void)state;
     static const char *const invalid[] = {NULL,
                                           "",
                                           "dl1-",
@@ -188,18 +176,16 @@ static void an_invalid_owner_is_refused(void **state)
     assert_int_equal(the_world.served, 0);
 }
 
-static void an_owner_may_end_with_a_line_break(void **state)
+TEST(an_owner_may_end_with_a_line_break, SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     give_away(arrive(WRITER));
     strcat(owner, "\n");
     assert_yes(adopt(lock, NULL), lock);
 }
 
-static void replicas_must_confirm_the_new_lease(void **state)
+TEST(replicas_must_confirm_the_new_lease, SCENE)
 {
-    (void)state;
     dlock_factory *factory = crowd_join(&the_crowd, &fake_kernel, &(dlock_config){.replicas = 1});
     dlock_lock *lock = new_handle();
     give_away(arrive(WRITER));
@@ -214,9 +200,8 @@ static void dawdle(const dlock_event *event, void *user)
     world_sleep(&the_world, event->kind == DLOCK_EVENT_ACQUIRED ? 1000 : 0);
 }
 
-static void a_result_that_comes_after_the_validity_is_a_failure(void **state)
+TEST(a_result_that_comes_after_the_validity_is_a_failure, SCENE)
 {
-    (void)state;
     dlock_factory *slow = crowd_join(&the_crowd, &fake_kernel, &(dlock_config){.on_event = dawdle});
     const dlock_options options = {.expiry_ms = 1000, .margin_ms = 800};
     dlock_lock *lock = new_handle();
@@ -225,26 +210,4 @@ static void a_result_that_comes_after_the_validity_is_a_failure(void **state)
     assert_no(adopt(lock, &options), lock, DLOCK_UNREACHABLE);
     assert_no(dlock_adopt(slow, lock, "k", owner, &options), lock, DLOCK_LOST);
     run(LEASE);
-}
-
-static int adopt_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        SCENE(the_owner_and_the_fence_are_kept_and_the_lease_is_extended),
-        SCENE(a_seat_is_kept_even_if_a_lower_one_is_free_and_a_writer_waits),
-        SCENE(the_options_of_the_adopter_apply),
-        SCENE(an_expired_lock_is_lost_and_stays_free),
-        SCENE(an_expired_seat_is_lost_although_there_is_room),
-        SCENE(it_does_not_wait_for_another_holder),
-        SCENE(a_reader_cannot_be_adopted_as_a_writer_nor_the_reverse),
-        SCENE(the_value_of_a_shared_key_is_no_owner),
-        SCENE(after_a_failure_the_lock_is_untouched_and_the_call_can_be_repeated),
-        SCENE(one_broken_connection_does_not_fail_the_call),
-        SCENE(the_handle_acquires_with_a_new_owner_afterwards),
-        SCENE(an_invalid_owner_is_refused),
-        SCENE(an_owner_may_end_with_a_line_break),
-        SCENE(replicas_must_confirm_the_new_lease),
-        SCENE(a_result_that_comes_after_the_validity_is_a_failure),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

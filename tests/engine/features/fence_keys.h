@@ -27,9 +27,8 @@ static dlock_factory *made_busy(dlock_factory *factory)
     return factory;
 }
 
-static void one_lock_a_second_keeps_its_fence_for_a_day(void **state)
+TEST(one_lock_a_second_keeps_its_fence_for_a_day, SCENE)
 {
-    (void)state;
     for (int i = 0; i < 3 * BUDGET; i++) {
         lock_a_new_key(first_factory(), OPTIONS(.holders = kinds_of_holders[i % 3]));
         assert_fence_stays(A_DAY, A_DAY);
@@ -37,9 +36,8 @@ static void one_lock_a_second_keeps_its_fence_for_a_day(void **state)
     }
 }
 
-static void a_busy_factory_leaves_no_long_lived_key(void **state)
+TEST(a_busy_factory_leaves_no_long_lived_key, SCENE)
 {
-    (void)state;
     dlock_factory *factory = made_busy(first_factory());
     for (int i = 0; i < 30; i++) {
         lock_a_new_key(factory, OPTIONS(.holders = kinds_of_holders[i % 3],
@@ -52,9 +50,8 @@ static void a_busy_factory_leaves_no_long_lived_key(void **state)
     assert_fence_stays(A_DAY, A_DAY);
 }
 
-static void only_a_lease_of_over_a_minute_costs_the_release_a_trim(void **state)
+TEST(only_a_lease_of_over_a_minute_costs_the_release_a_trim, SCENE)
 {
-    (void)state;
     dlock_factory *factory = made_busy(first_factory());
     lock_a_new_key(factory, OPTIONS(.expiry_ms = A_MINUTE));
     assert_fence_stays(135000, 135000);
@@ -62,9 +59,8 @@ static void only_a_lease_of_over_a_minute_costs_the_release_a_trim(void **state)
     assert_fence_stays(A_MINUTE, A_MINUTE);
 }
 
-static void a_busy_factory_does_not_shorten_anothers_day(void **state)
+TEST(a_busy_factory_does_not_shorten_anothers_day, SCENE)
 {
-    (void)state;
     dlock_lock lock = DLOCK_INIT;
     lock_a_new_key(join(NULL, NULL), NULL);
     assert_true(
@@ -73,9 +69,8 @@ static void a_busy_factory_does_not_shorten_anothers_day(void **state)
     assert_fence_stays(A_DAY - 1000, A_DAY);
 }
 
-static void a_hand_off_keeps_the_fence_as_the_waiter_wants(void **state)
+TEST(a_hand_off_keeps_the_fence_as_the_waiter_wants, SCENE)
 {
-    (void)state;
     for (int i = 0; i < 6; i++) {
         bool is_rare = i >= 3;
         const dlock_options waits = {.wait_ms = AGES, .holders = kinds_of_holders[i % 3]};
@@ -90,27 +85,24 @@ static void a_hand_off_keeps_the_fence_as_the_waiter_wants(void **state)
     }
 }
 
-static void a_sharer_that_joins_keeps_the_fence_as_it_wants(void **state)
+TEST(a_sharer_that_joins_keeps_the_fence_as_it_wants, SCENE)
 {
-    (void)state;
     made_busy(first_factory());
     holder_in(0, OPTIONS(.holders = READER));
     assert_true(holds(arrive(READER)));
     assert_fence_stays(A_DAY, A_DAY);
 }
 
-static void the_first_fence_of_a_key_can_come_with_a_hand_off(void **state)
+TEST(the_first_fence_of_a_key_can_come_with_a_hand_off, SCENE)
 {
-    (void)state;
     struct call *holder = holder_in(0, OPTIONS(.no_fence = true));
     arrive(WRITER);
     leave(holder);
     assert_fence_stays(A_DAY, A_DAY);
 }
 
-static void a_fence_outlasts_its_lock_however_long_that_is_held(void **state)
+TEST(a_fence_outlasts_its_lock_however_long_that_is_held, SCENE)
 {
-    (void)state;
     for (int i = 0; i < 6; i++) {
         dlock_factory *factory = i < 3 ? made_busy(first_factory()) : join(NULL, NULL);
         int64_t lease = i < 3 ? LEASE : AN_HOUR;
@@ -129,9 +121,8 @@ static void a_fence_outlasts_its_lock_however_long_that_is_held(void **state)
     }
 }
 
-static void a_fence_stays_until_the_clock_has_passed_it(void **state)
+TEST(a_fence_stays_until_the_clock_has_passed_it, SCENE)
 {
-    (void)state;
     dlock_factory *factory = join(NULL, &(dlock_config){.fence_keep_ms = 1000});
     dlock_lock lock = DLOCK_INIT;
     ghost_run(&the_world,
@@ -143,9 +134,8 @@ static void a_fence_stays_until_the_clock_has_passed_it(void **state)
     assert_fence_stays(AN_HOUR + 1000, AN_HOUR + 2000);
 }
 
-static void the_config_or_the_url_sets_the_time(void **state)
+TEST(the_config_or_the_url_sets_the_time, SCENE)
 {
-    (void)state;
     static char url[200];
     dlock_lock lock = DLOCK_INIT;
     dlock_error error;
@@ -165,21 +155,4 @@ static void the_config_or_the_url_sets_the_time(void **state)
     assert_says(&error, "fence_keep_ms");
     assert_null(dlock_open("redis://host", &(dlock_config){.fence_keep_ms = -1}, &error));
     assert_says(&error, "fence_keep_ms");
-}
-
-static int fence_key_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        SCENE(one_lock_a_second_keeps_its_fence_for_a_day),
-        SCENE(a_busy_factory_leaves_no_long_lived_key),
-        SCENE(only_a_lease_of_over_a_minute_costs_the_release_a_trim),
-        SCENE(a_busy_factory_does_not_shorten_anothers_day),
-        SCENE(a_hand_off_keeps_the_fence_as_the_waiter_wants),
-        SCENE(a_sharer_that_joins_keeps_the_fence_as_it_wants),
-        SCENE(the_first_fence_of_a_key_can_come_with_a_hand_off),
-        SCENE(a_fence_outlasts_its_lock_however_long_that_is_held),
-        SCENE(a_fence_stays_until_the_clock_has_passed_it),
-        SCENE(the_config_or_the_url_sets_the_time),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,16 +27,15 @@ static int many_teardown(void **state)
     return scene_teardown(state);
 }
 
-#define MANY(test) cmocka_unit_test_setup_teardown(test, many_setup, many_teardown)
+#define MANY many_setup, many_teardown
 
 static bool acquire_many(const dlock_options *options)
 {
     return dlock_acquire_all(first_factory(), many, many_keys, MANY_KEYS, options);
 }
 
-static void free_keys_share_their_round_trips(void **state)
+TEST(free_keys_share_their_round_trips, MANY)
 {
-    (void)state;
     for (int wait_ms = 0; wait_ms <= LEASE; wait_ms += LEASE) {
         int64_t began = the_world.now;
         assert_yes(acquire_many(OPTIONS(.wait_ms = wait_ms)), many);
@@ -54,9 +53,8 @@ static void cancel_the_call(struct world *world)
 }
 
 /* The cancel comes during the probes, and during the wait. The program makes no further call. */
-static void a_cancel_at_any_time_leaves_no_key_locked(void **state)
+TEST(a_cancel_at_any_time_leaves_no_key_locked, MANY)
 {
-    (void)state;
     ghost_hold(&the_world, "m099", AGES);
     for (int at = FAR; at < 5 * FAR_TRIP; at += FAR_TRIP) {
         world_at(&the_world, at, cancel_the_call);
@@ -67,9 +65,8 @@ static void a_cancel_at_any_time_leaves_no_key_locked(void **state)
     }
 }
 
-static void a_failure_is_late_by_only_the_release(void **state)
+TEST(a_failure_is_late_by_only_the_release, MANY)
 {
-    (void)state;
     int64_t began = the_world.now;
     ghost_hold(&the_world, "m099", AGES);
     assert_no(acquire_many(OPTIONS(.wait_ms = 1000)), many, DLOCK_TIMEOUT);
@@ -85,27 +82,24 @@ static void release_m050(struct world *world)
     ghost_release_key(world, "m050");
 }
 
-static void no_later_key_is_held_during_a_wait(void **state)
+TEST(no_later_key_is_held_during_a_wait, MANY)
 {
-    (void)state;
     ghost_hold(&the_world, "m050", AGES);
     world_at(&the_world, 1000, release_m050);
     assert_yes(acquire_many(OPTIONS(.wait_ms = LEASE)), many);
     assert_int_equal(stats_of(first_factory()).not_acquired, 0);
 }
 
-static void the_loser_of_the_first_key_touches_no_other(void **state)
+TEST(the_loser_of_the_first_key_touches_no_other, MANY)
 {
-    (void)state;
     int before = the_world.served;
     ghost_hold(&the_world, "m000", AGES);
     assert_no(acquire_many(NULL), many, DLOCK_BUSY);
     assert_int_equal(the_world.served - before, 1);
 }
 
-static void a_single_attempt_outlasts_a_rivals_probe(void **state)
+TEST(a_single_attempt_outlasts_a_rivals_probe, MANY)
 {
-    (void)state;
     ghost_hold(&the_world, "m099", 5 * FAR_TRIP);
     assert_yes(acquire_many(NULL), many);
     assert_true(dlock_release_all(many, MANY_KEYS));
@@ -115,9 +109,8 @@ static void a_single_attempt_outlasts_a_rivals_probe(void **state)
     assert_int_equal(stats_of(first_factory()).not_acquired, 1);
 }
 
-static void release_all_gives_each_handle_its_own_result(void **state)
+TEST(release_all_gives_each_handle_its_own_result, MANY)
 {
-    (void)state;
     static const int codes[] = {DLOCK_OK,   DLOCK_LOST, DLOCK_ARGUMENT,
                                 DLOCK_LOST, DLOCK_OK,   DLOCK_OK};
     dlock_lock mixed[COUNT(codes)] = {DLOCK_INIT};
@@ -137,9 +130,8 @@ static void release_all_gives_each_handle_its_own_result(void **state)
     assert_false(dlock_release_all(NULL, 1));
 }
 
-static void release_all_frees_the_smallest_key_last(void **state)
+TEST(release_all_frees_the_smallest_key_last, MANY)
 {
-    (void)state;
     assert_true(
         dlock_acquire_all(first_factory(), many, (const char *[]){"ab", "a", "b"}, 3, NULL));
     const dlock_lock smallest = many[1];
@@ -148,9 +140,8 @@ static void release_all_frees_the_smallest_key_last(void **state)
     assert_string_equal(seen_last(RELEASE)->owner, owner);
 }
 
-static void release_all_waits_only_once_for_a_silent_server(void **state)
+TEST(release_all_waits_only_once_for_a_silent_server, MANY)
 {
-    (void)state;
     assert_yes(acquire_many(NULL), many);
     int64_t began = the_world.now;
     server_stops(&the_world);
@@ -159,20 +150,4 @@ static void release_all_waits_only_once_for_a_silent_server(void **state)
     server_goes_on(&the_world);
     run(BOUND);
     assert_int_equal(world_key_count(&the_world), 0);
-}
-
-static int many_keys_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        MANY(free_keys_share_their_round_trips),
-        MANY(a_cancel_at_any_time_leaves_no_key_locked),
-        MANY(a_failure_is_late_by_only_the_release),
-        MANY(no_later_key_is_held_during_a_wait),
-        MANY(the_loser_of_the_first_key_touches_no_other),
-        MANY(a_single_attempt_outlasts_a_rivals_probe),
-        MANY(release_all_gives_each_handle_its_own_result),
-        MANY(release_all_frees_the_smallest_key_last),
-        MANY(release_all_waits_only_once_for_a_silent_server),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -10,9 +10,8 @@ static void check_margin(const dlock_lock *lock, int64_t margin_ms)
                     margin_ms + 300);
 }
 
-static void the_margin_shortens_the_validity_and_not_the_lease(void **state)
+TEST(the_margin_shortens_the_validity_and_not_the_lease, SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     for (int i = 0; i < 6; i++) {
         dlock_options options = {.expiry_ms = LEASE,
@@ -31,9 +30,8 @@ static void the_margin_shortens_the_validity_and_not_the_lease(void **state)
 }
 
 /* A write that began just before the loss may still be on its way. */
-static void no_other_client_gets_an_expired_lock_within_the_margin(void **state)
+TEST(no_other_client_gets_an_expired_lock_within_the_margin, SCENE)
 {
-    (void)state;
     struct call *holder = arrive_with(NULL, OPTIONS(.expiry_ms = LEASE, .margin_ms = MARGIN));
     struct call *waiter = arrive(WRITER);
     run(LEASE);
@@ -42,9 +40,8 @@ static void no_other_client_gets_an_expired_lock_within_the_margin(void **state)
     assert_true(waiter->told_at - holder->lost_at >= MARGIN);
 }
 
-static void the_margin_also_holds_after_renewals_have_failed(void **state)
+TEST(the_margin_also_holds_after_renewals_have_failed, SCENE)
 {
-    (void)state;
     struct call *holder =
         arrive_with(NULL, OPTIONS(.expiry_ms = LEASE, .margin_ms = MARGIN, .auto_renew = true));
     world_answer(&the_world, EXTEND, SAYS_LATER)->times = 0;
@@ -55,9 +52,8 @@ static void the_margin_also_holds_after_renewals_have_failed(void **state)
     run(LEASE);
 }
 
-static void renewal_comes_after_a_third_of_the_lease_minus_the_margin(void **state)
+TEST(renewal_comes_after_a_third_of_the_lease_minus_the_margin, SCENE)
 {
-    (void)state;
     struct call *call =
         arrive_with(NULL, OPTIONS(.expiry_ms = LEASE, .margin_ms = 4800, .auto_renew = true));
     for (int i = 0; i < 100; i++) {
@@ -69,9 +65,8 @@ static void renewal_comes_after_a_third_of_the_lease_minus_the_margin(void **sta
 }
 
 /* The waits cover a full lease and a short one; the faults, a message and a later check. */
-static void a_hand_off_has_the_margin_however_it_arrives(void **state)
+TEST(a_hand_off_has_the_margin_however_it_arrives, SCENE)
 {
-    (void)state;
     static const int64_t margins[] = {500, MARGIN, 9000};
     for (size_t i = 0; i < 4 * COUNT(margins); i++) {
         ghost_hold(&the_world, "k", AGES);
@@ -90,9 +85,8 @@ static void a_hand_off_has_the_margin_however_it_arrives(void **state)
     }
 }
 
-static void a_reply_that_comes_within_the_margin_is_too_late(void **state)
+TEST(a_reply_that_comes_within_the_margin_is_too_late, SCENE)
 {
-    (void)state;
     reply_late(ASK, 500);
     struct call *call = arrive_with(NULL, OPTIONS(.expiry_ms = LEASE, .margin_ms = VALID - 400));
     reply_late(EXTEND, 500);
@@ -101,9 +95,8 @@ static void a_reply_that_comes_within_the_margin_is_too_late(void **state)
     assert_null(world_find(&the_world, "k"));
 }
 
-static void a_failed_release_after_leaves_the_margin(void **state)
+TEST(a_failed_release_after_leaves_the_margin, SCENE)
 {
-    (void)state;
     dlock_lock *lock = &arrive_with(NULL, OPTIONS(.margin_ms = MARGIN))->lock;
     world_fault(&the_world, FAULT_ANSWER_AFTER, EXTEND)->text = SAYS_UNKNOWN;
     assert_no(dlock_release_after(lock, LEASE), lock, DLOCK_UNREACHABLE);
@@ -111,9 +104,8 @@ static void a_failed_release_after_leaves_the_margin(void **state)
     assert_yes(dlock_release_after(lock, 10), lock);
 }
 
-static void an_invalid_margin_is_refused(void **state)
+TEST(an_invalid_margin_is_refused, SCENE)
 {
-    (void)state;
     static const dlock_options invalid[] = {
         {.margin_ms = -1},
         {.margin_ms = INT64_MIN},
@@ -132,19 +124,4 @@ static void an_invalid_margin_is_refused(void **state)
     assert_no(dlock_extend(lock, LEASE), lock, DLOCK_ARGUMENT);
     assert_says(dlock_why(lock), "margin_ms");
     assert_true(dlock_is_acquired(lock));
-}
-
-static int margin_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        SCENE(the_margin_shortens_the_validity_and_not_the_lease),
-        SCENE(no_other_client_gets_an_expired_lock_within_the_margin),
-        SCENE(the_margin_also_holds_after_renewals_have_failed),
-        SCENE(renewal_comes_after_a_third_of_the_lease_minus_the_margin),
-        SCENE(a_hand_off_has_the_margin_however_it_arrives),
-        SCENE(a_reply_that_comes_within_the_margin_is_too_late),
-        SCENE(a_failed_release_after_leaves_the_margin),
-        SCENE(an_invalid_margin_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -38,9 +38,10 @@ static int job_teardown(void **state)
     return scene_teardown(state);
 }
 
-static void a_job_that_is_done_is_skipped_until_its_record_expires(void **state)
+#define JOB_SCENE scene_setup, job_teardown
+
+TEST(a_job_that_is_done_is_skipped_until_its_record_expires, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = job_holder(NULL, ONCE);
     assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
     assert_yes(dlock_once_finish(lock, "v1", REMEMBER), lock);
@@ -55,9 +56,8 @@ static void a_job_that_is_done_is_skipped_until_its_record_expires(void **state)
     assert_int_equal(next_attempt("v1"), 1);
 }
 
-static void each_holder_counts_one_attempt_and_a_finish_with_0_forgets_them(void **state)
+TEST(each_holder_counts_one_attempt_and_a_finish_with_0_forgets_them, JOB_SCENE)
 {
-    (void)state;
     assert_int_equal(next_attempt("v1"), 1);
     dlock_lock *lock = job_holder(NULL, OPTIONS(.no_fence = true));
     assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 2);
@@ -72,9 +72,8 @@ static void each_holder_counts_one_attempt_and_a_finish_with_0_forgets_them(void
     assert_int_equal(next_attempt("v1"), 1000000000);
 }
 
-static void an_attempt_is_remembered_beyond_the_lease_and_always_expires(void **state)
+TEST(an_attempt_is_remembered_beyond_the_lease_and_always_expires, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = job_holder(NULL, ONCE);
     assert_int_equal(dlock_once_begin(lock, "v1", 1), 1);
     assert_int_equal(world_lease(&the_world, JOB_RECORD), LEASE + 1 - LATENCY);
@@ -83,9 +82,8 @@ static void an_attempt_is_remembered_beyond_the_lease_and_always_expires(void **
     assert_true(world_lease(&the_world, JOB_RECORD) == LEASE + DLOCK_EXPIRY_MAX_MS - LATENCY);
 }
 
-static void renewals_keep_an_attempt_until_the_job_is_finished(void **state)
+TEST(renewals_keep_an_attempt_until_the_job_is_finished, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = job_holder(NULL, RENEWED);
     char id[] = "v1";
     assert_int_equal(dlock_once_begin(lock, id, SETTLE), 1);
@@ -106,9 +104,8 @@ static void renewals_keep_an_attempt_until_the_job_is_finished(void **state)
     assert_true(world_lease(&the_world, JOB_RECORD) > 90 * LEASE);
 }
 
-static void a_holder_that_has_lost_its_lock_changes_no_record(void **state)
+TEST(a_holder_that_has_lost_its_lock_changes_no_record, JOB_SCENE)
 {
-    (void)state;
     for (int finishes = 0; finishes < 2; finishes++) {
         dlock_lock *late = job_holder(NULL, ONCE);
         assert_int_equal(dlock_once_begin(late, "v1", REMEMBER), 2 * finishes + 1);
@@ -124,9 +121,8 @@ static void a_holder_that_has_lost_its_lock_changes_no_record(void **state)
     }
 }
 
-static void a_lost_reply_counts_no_attempt_twice(void **state)
+TEST(a_lost_reply_counts_no_attempt_twice, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = job_holder(NULL, ONCE);
     world_fault(&the_world, FAULT_CLOSE_AFTER, EXTEND);
     assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
@@ -138,9 +134,8 @@ static void a_lost_reply_counts_no_attempt_twice(void **state)
 }
 
 /* The renewal has the same key and owner, and its reply is an ordinary 1. */
-static void a_job_and_a_renewal_do_not_get_each_others_command_or_reply(void **state)
+TEST(a_job_and_a_renewal_do_not_get_each_others_command_or_reply, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = job_holder(NULL, RENEWED);
     reply_late(EXTEND, 100);
     (void)seen_next(EXTEND);
@@ -157,9 +152,8 @@ static void run_job_in_done(dlock_lock *lock, bool answer, void *user)
                     dlock_once_finish(lock, "v1", REMEMBER);
 }
 
-static void a_job_may_run_in_a_callback_but_not_during_another_call(void **state)
+TEST(a_job_may_run_in_a_callback_but_not_during_another_call, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = job_holder(NULL, ONCE);
     bool is_done = false;
     assert_true(dlock_extend_start(lock, 0, run_job_in_done, &is_done));
@@ -169,9 +163,8 @@ static void a_job_may_run_in_a_callback_but_not_during_another_call(void **state
     assert_null(world_find(&the_world, "{k}:once:v2"));
 }
 
-static void a_reply_without_a_valid_attempt_does_not_mean_done(void **state)
+TEST(a_reply_without_a_valid_attempt_does_not_mean_done, JOB_SCENE)
 {
-    (void)state;
     static const char *const replies[] = {":1\r\n", "*2\r\n:5\r\n:-1\r\n", "*2\r\n:4\r\n:0\r\n",
                                           "*2\r\n:5\r\n:4294967296\r\n", "*2\r\n:5\r\n$1\r\n0\r\n"};
     dlock_lock *lock = job_holder(NULL, ONCE);
@@ -183,9 +176,8 @@ static void a_reply_without_a_valid_attempt_does_not_mean_done(void **state)
     assert_no(dlock_once_finish(lock, "v1", REMEMBER), lock, DLOCK_PROTOCOL);
 }
 
-static void replicas_must_confirm_an_attempt_and_a_success(void **state)
+TEST(replicas_must_confirm_an_attempt_and_a_success, JOB_SCENE)
 {
-    (void)state;
     world_switches(&the_world)->replicas = 1;
     dlock_lock *lock = job_holder(&(dlock_config){.replicas = 1}, ONCE);
     world_switches(&the_world)->replicas = 0;
@@ -194,9 +186,8 @@ static void replicas_must_confirm_an_attempt_and_a_success(void **state)
     assert_yes(dlock_once_finish(lock, "v1", REMEMBER), lock);
 }
 
-static void a_full_server_records_a_job_and_a_replica_does_not_say_done(void **state)
+TEST(a_full_server_records_a_job_and_a_replica_does_not_say_done, JOB_SCENE)
 {
-    (void)state;
     struct model_switches *switches = world_switches(&the_world);
     dlock_lock *lock = job_holder(NULL, ONCE);
     switches->out_of_memory = true;
@@ -208,9 +199,8 @@ static void a_full_server_records_a_job_and_a_replica_does_not_say_done(void **s
     switches->read_only = false;
 }
 
-static void the_label_lasts_as_long_as_the_lease_that_a_job_has_extended(void **state)
+TEST(the_label_lasts_as_long_as_the_lease_that_a_job_has_extended, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = job_holder(NULL, OPTIONS(.expiry_ms = LEASE, .label = "worker"));
     run(LEASE / 2);
     assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
@@ -218,18 +208,16 @@ static void the_label_lasts_as_long_as_the_lease_that_a_job_has_extended(void **
     assert_int_equal(world_lease(&the_world, "{k}:label"), LEASE - LATENCY);
 }
 
-static void a_record_has_the_slot_of_a_key_with_a_hash_tag(void **state)
+TEST(a_record_has_the_slot_of_a_key_with_a_hash_tag, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = new_handle();
     assert_yes(dlock_acquire(first_factory(), lock, "a{b}", ONCE), lock);
     assert_yes(dlock_once_finish(lock, "v1", SETTLE), lock);
     assert_string_equal(world_holder(&the_world, "a{b}:dlock:once:v1"), "done");
 }
 
-static void other_data_in_the_record_is_refused(void **state)
+TEST(other_data_in_the_record_is_refused, JOB_SCENE)
 {
-    (void)state;
     dlock_lock *lock = job_holder(NULL, ONCE);
     world_hold(&the_world, JOB_RECORD, AGES);
     assert_no(dlock_once_begin(lock, "v1", REMEMBER) != -1, lock, DLOCK_REFUSED);
@@ -237,9 +225,8 @@ static void other_data_in_the_record_is_refused(void **state)
     assert_string_equal(world_holder(&the_world, JOB_RECORD), "somebody else");
 }
 
-static void an_invalid_id_or_time_is_refused(void **state)
+TEST(an_invalid_id_or_time_is_refused, JOB_SCENE)
 {
-    (void)state;
     char id[DLOCK_ONCE_ID_MAX + 2] = "";
     assert_job_fails(new_handle(), "v1", REMEMBER, DLOCK_ARGUMENT, "holds no lock");
     assert_int_equal(dlock_once_begin(NULL, "v1", REMEMBER), -1);
@@ -254,9 +241,8 @@ static void an_invalid_id_or_time_is_refused(void **state)
     assert_yes(dlock_once_finish(lock, id + 1, 0), lock);
 }
 
-static void a_lock_that_cannot_protect_a_record_is_refused(void **state)
+TEST(a_lock_that_cannot_protect_a_record_is_refused, JOB_SCENE)
 {
-    (void)state;
     static const int32_t sharing[] = {READER, 2};
     for (size_t i = 0; i < COUNT(sharing); i++) {
         dlock_lock *lock = job_holder(NULL, OPTIONS(.holders = sharing[i]));
@@ -272,27 +258,3 @@ static void a_lock_that_cannot_protect_a_record_is_refused(void **state)
     assert_job_fails(plain, "v1", REMEMBER, DLOCK_ARGUMENT, "scripts");
 }
 
-#define JOB_SCENE(test) cmocka_unit_test_setup_teardown(test, scene_setup, job_teardown)
-
-static int once_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        JOB_SCENE(a_job_that_is_done_is_skipped_until_its_record_expires),
-        JOB_SCENE(each_holder_counts_one_attempt_and_a_finish_with_0_forgets_them),
-        JOB_SCENE(an_attempt_is_remembered_beyond_the_lease_and_always_expires),
-        JOB_SCENE(renewals_keep_an_attempt_until_the_job_is_finished),
-        JOB_SCENE(a_holder_that_has_lost_its_lock_changes_no_record),
-        JOB_SCENE(a_lost_reply_counts_no_attempt_twice),
-        JOB_SCENE(a_job_and_a_renewal_do_not_get_each_others_command_or_reply),
-        JOB_SCENE(a_job_may_run_in_a_callback_but_not_during_another_call),
-        JOB_SCENE(a_reply_without_a_valid_attempt_does_not_mean_done),
-        JOB_SCENE(replicas_must_confirm_an_attempt_and_a_success),
-        JOB_SCENE(a_full_server_records_a_job_and_a_replica_does_not_say_done),
-        JOB_SCENE(the_label_lasts_as_long_as_the_lease_that_a_job_has_extended),
-        JOB_SCENE(a_record_has_the_slot_of_a_key_with_a_hash_tag),
-        JOB_SCENE(other_data_in_the_record_is_refused),
-        JOB_SCENE(an_invalid_id_or_time_is_refused),
-        JOB_SCENE(a_lock_that_cannot_protect_a_record_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}

@@ -67,11 +67,10 @@ static void race(void (*rival)(const char *), const char *value)
     world_switches(&the_world)->interrupt = rival;
 }
 
-static void the_loser_of_a_race_for_a_free_lock_is_busy(void **state)
+TEST(the_loser_of_a_race_for_a_free_lock_is_busy, SCENE)
 {
     static const dlock_options kinds[] = {
         {.no_fence = true}, {.holders = WRITER}, {.holders = READER}, {.holders = 3}};
-    (void)state;
     for (size_t i = 0; i < COUNT(kinds); i++) {
         race(rival_is_faster, GHOST);
         struct call *loser = arrive_with(NULL, &kinds[i]);
@@ -81,17 +80,15 @@ static void the_loser_of_a_race_for_a_free_lock_is_busy(void **state)
     }
 }
 
-static void the_loser_is_busy_even_if_the_winner_has_left(void **state)
+TEST(the_loser_is_busy_even_if_the_winner_has_left, SCENE)
 {
-    (void)state;
     race(rival_is_brief, GHOST);
     struct call *loser = arrive_with(NULL, OPTIONS(.expiry_ms = LEASE));
     assert_no(loser->answer, &loser->lock, DLOCK_BUSY);
 }
 
-static void the_loser_learns_what_the_winner_has_stored(void **state)
+TEST(the_loser_learns_what_the_winner_has_stored, SCENE)
 {
-    (void)state;
     race(rival_stores_data, "data");
     struct call *loser = arrive_with(NULL, OPTIONS(.expiry_ms = LEASE));
     assert_no(loser->answer, &loser->lock, DLOCK_BUSY);
@@ -99,9 +96,8 @@ static void the_loser_learns_what_the_winner_has_stored(void **state)
     world_delete(&the_world, "k");
 }
 
-static void the_loser_joins_a_winner_that_shares(void **state)
+TEST(the_loser_joins_a_winner_that_shares, SCENE)
 {
-    (void)state;
     race(rival_shares, RIVAL_SHARES);
     struct call *loser = arrive_with(NULL, OPTIONS(.holders = 2));
     assert_picture("1");
@@ -110,10 +106,9 @@ static void the_loser_joins_a_winner_that_shares(void **state)
     assert_string_equal(world_holder(&the_world, "k"), RIVAL_SHARES);
 }
 
-static void an_expired_lock_is_not_granted_after_a_rival_has_taken_it(void **state)
+TEST(an_expired_lock_is_not_granted_after_a_rival_has_taken_it, SCENE)
 {
     static const int32_t kinds[] = {WRITER, READER};
-    (void)state;
     for (int i = 0; i < 4; i++) {
         ghost_hold(&the_world, "k", AGES);
         struct call *waiter = arrive(kinds[i % 2]);
@@ -141,12 +136,11 @@ static const char *const time_refusals[] = {
     "ERR Unknown Redis command called from script",
 };
 
-static void a_lock_without_fence_and_queue_needs_no_time(void **state)
+TEST(a_lock_without_fence_and_queue_needs_no_time, SCENE)
 {
     const dlock_options polls = {
         .expiry_ms = LEASE, .wait_ms = AGES, .no_fence = true, .no_queue = true, .label = "job"};
     dlock_info info;
-    (void)state;
     world_switches(&the_world)->time_error = time_refusals[0];
     struct call *first = arrive_with(NULL, &polls);
     struct call *second = arrive_with(NULL, &polls);
@@ -170,14 +164,13 @@ static void a_lock_without_fence_and_queue_needs_no_time(void **state)
     assert_true(dlock_break(first_factory(), "k", 1, NULL));
 }
 
-static void other_locks_name_time_in_their_error(void **state)
+TEST(other_locks_name_time_in_their_error, SCENE)
 {
     static const dlock_options kinds[] = {{.fail_open = true},
                                           {.wait_ms = AGES, .no_queue = true},
                                           {.wait_ms = AGES, .no_fence = true},
                                           {.holders = READER, .no_fence = true}};
     dlock_lock *lock = new_handle();
-    (void)state;
     for (size_t i = 0; i < COUNT(time_refusals); i++) {
         world_switches(&the_world)->time_error = time_refusals[i];
         for (size_t kind = 0; kind < COUNT(kinds); kind++) {
@@ -190,10 +183,9 @@ static void other_locks_name_time_in_their_error(void **state)
     }
 }
 
-static void a_temporary_error_of_time_is_no_refusal(void **state)
+TEST(a_temporary_error_of_time_is_no_refusal, SCENE)
 {
     dlock_lock *lock = new_handle();
-    (void)state;
     for (int dashes = 0; dashes < 2; dashes++) {   /* Dragonfly's errors begin with a dash */
         world_switches(&the_world)->time_error = &"-LOADING the dataset"[1 - dashes];
         assert_no(dlock_acquire(first_factory(), lock, "k", NULL), lock, DLOCK_UNREACHABLE);
@@ -203,52 +195,31 @@ static void a_temporary_error_of_time_is_no_refusal(void **state)
 
 /* ------------------------------------------------------------------------------ other replies */
 
-static void a_free_lock_can_be_inspected_if_getrange_replies_nil(void **state)
+TEST(a_free_lock_can_be_inspected_if_getrange_replies_nil, SCENE)
 {
     dlock_info info;
     dlock_error error;
-    (void)state;
     world_switches(&the_world)->nil_ranges = true;
     assert_false(dlock_inspect(first_factory(), "k", 1, &info, &error));
     assert_int_equal(error.code, DLOCK_OK);
 }
 
 /* These two matter where scores reach a script as numbers: see tests/harness/model/model.h. */
-static void inspect_reads_the_fence_in_any_form(void **state)
+TEST(inspect_reads_the_fence_in_any_form, SCENE)
 {
     dlock_info info;
-    (void)state;
     struct call *holder = arrive(WRITER);
     assert_true(dlock_inspect(first_factory(), "k", 1, &info, NULL));
     assert_int_equal(info.fence, holder->fence);
 }
 
-static void a_ticket_that_is_put_back_keeps_every_digit_of_its_score(void **state)
+TEST(a_ticket_that_is_put_back_keeps_every_digit_of_its_score, SCENE)
 {
     const double score = 1795398000123457;
-    (void)state;
     ghost_hold(&the_world, "k", AGES);
     ghost_line_up(&the_world, "k", 1, score);
     world_switches(&the_world)->no_pubsub = true;
     ghost_release(&the_world);
     assert_true(world_ticket(&the_world, "k", 1)->score == score);
     world_delete(&the_world, "{k}:queue");
-}
-
-static int other_servers_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        SCENE(the_loser_of_a_race_for_a_free_lock_is_busy),
-        SCENE(the_loser_is_busy_even_if_the_winner_has_left),
-        SCENE(the_loser_learns_what_the_winner_has_stored),
-        SCENE(the_loser_joins_a_winner_that_shares),
-        SCENE(an_expired_lock_is_not_granted_after_a_rival_has_taken_it),
-        SCENE(a_lock_without_fence_and_queue_needs_no_time),
-        SCENE(other_locks_name_time_in_their_error),
-        SCENE(a_temporary_error_of_time_is_no_refusal),
-        SCENE(a_free_lock_can_be_inspected_if_getrange_replies_nil),
-        SCENE(inspect_reads_the_fence_in_any_form),
-        SCENE(a_ticket_that_is_put_back_keeps_every_digit_of_its_score),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

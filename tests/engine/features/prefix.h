@@ -19,9 +19,8 @@ static dlock_factory *join_under(const char *prefix)
     return join(NULL, &(dlock_config){.prefix = prefix, .on_event = note_event_key});
 }
 
-static void every_call_takes_a_key_without_the_prefix(void **state)
+TEST(every_call_takes_a_key_without_the_prefix, SCENE)
 {
-    (void)state;
     static const char *const keys[] = {"b", "a"};
     dlock_factory *factory = join_under("k:");
     dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
@@ -41,9 +40,8 @@ static void every_call_takes_a_key_without_the_prefix(void **state)
     assert_string_equal(event_keys, "a b a b a ");
 }
 
-static void a_program_without_the_prefix_shares_the_lock_and_its_queue(void **state)
+TEST(a_program_without_the_prefix_shares_the_lock_and_its_queue, SCENE)
 {
-    (void)state;
     static const int32_t modes[] = {WRITER, READER, 2};
     join_under("k:");
     for (int i = 0; i < 3; i++) {
@@ -60,9 +58,8 @@ static void a_program_without_the_prefix_shares_the_lock_and_its_queue(void **st
     }
 }
 
-static void the_config_overrides_the_prefix_of_the_url(void **state)
+TEST(the_config_overrides_the_prefix_of_the_url, SCENE)
 {
-    (void)state;
     static const char *const rows[][2] = {{NULL, "\xff%:k"}, {"c%41:", "c%41:k"}, {"", "k"}};
     static char url[200];
     (void)snprintf(url, sizeof url, "%s?prefix=%%ff%%25:", the_world.url);
@@ -76,9 +73,8 @@ static void the_config_overrides_the_prefix_of_the_url(void **state)
     }
 }
 
-static void the_urls_of_a_quorum_have_one_prefix(void **state)
+TEST(the_urls_of_a_quorum_have_one_prefix, SCENE)
 {
-    (void)state;
     dlock_error error;
     dlock_factory *factory = dlock_open("/a /b?prefix=x /c /d?prefix=%78", NULL, &error);
     assert_string_equal(error.text, "");
@@ -88,9 +84,8 @@ static void the_urls_of_a_quorum_have_one_prefix(void **state)
     assert_says(&error, "different prefixes. This is about URL 3");
 }
 
-static void the_prefix_and_the_key_share_the_longest_length(void **state)
+TEST(the_prefix_and_the_key_share_the_longest_length, SCENE)
 {
-    (void)state;
     static const size_t too_long[] = {3, DLOCK_KEY_MAX, SIZE_MAX};
     char prefix[DLOCK_KEY_MAX + 1] = "";
     dlock_lock lock = DLOCK_INIT;
@@ -110,9 +105,8 @@ static void the_prefix_and_the_key_share_the_longest_length(void **state)
     assert_no(dlock_acquire(factory, &lock, "", NULL), &lock, DLOCK_ARGUMENT);
 }
 
-static void a_denied_right_names_the_patterns_for_the_prefix(void **state)
+TEST(a_denied_right_names_the_patterns_for_the_prefix, SCENE)
 {
-    (void)state;
     static const char *const rows[][2] = {
         {"app:", " need ~app:* and ~{app:* in"},
         {"{app}:", " need ~{app}:* in"},
@@ -129,9 +123,8 @@ static void a_denied_right_names_the_patterns_for_the_prefix(void **state)
 }
 
 /* The user of the docs has both patterns, and still lacks some commands. */
-static void a_denied_sharer_learns_that_it_needs_more_commands(void **state)
+TEST(a_denied_sharer_learns_that_it_needs_more_commands, SCENE)
 {
-    (void)state;
     const dlock_options two = {.holders = 2};
     dlock_lock lock = DLOCK_INIT;
     dlock_factory *factory = join_under("app:");
@@ -141,9 +134,8 @@ static void a_denied_sharer_learns_that_it_needs_more_commands(void **state)
     assert_says(dlock_why(&lock), " need ~app:* and ~{app:* in the ACL.");
 }
 
-static void a_denied_key_that_is_cut_off_ends_with_dots(void **state)
+TEST(a_denied_key_that_is_cut_off_ends_with_dots, SCENE)
 {
-    (void)state;
     dlock_lock lock = DLOCK_INIT;
     dlock_factory *factory = join_under("");
     world_answer(&the_world, ASK, "-NOPERM no permissions to access one of the keys\r\n");
@@ -151,9 +143,8 @@ static void a_denied_key_that_is_cut_off_ends_with_dots(void **state)
     assert_says(dlock_why(&lock), "are 0123456789abcde..., {0123456789abcde...}:queue and");
 }
 
-static void the_stored_key_outlives_its_record_and_its_factory(void **state)
+TEST(the_stored_key_outlives_its_record_and_its_factory, SCENE)
 {
-    (void)state;
     dlock_factory *factory = world_open(&the_world, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_lock moved = DLOCK_INIT;
@@ -171,20 +162,4 @@ static void the_stored_key_outlives_its_record_and_its_factory(void **state)
     dlock_close(factory);
     assert_string_equal(key, "lo");
     assert_string_equal(dlock_key(&moved), "");
-}
-
-static int prefix_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        SCENE(every_call_takes_a_key_without_the_prefix),
-        SCENE(a_program_without_the_prefix_shares_the_lock_and_its_queue),
-        SCENE(the_config_overrides_the_prefix_of_the_url),
-        SCENE(the_urls_of_a_quorum_have_one_prefix),
-        SCENE(the_prefix_and_the_key_share_the_longest_length),
-        SCENE(a_denied_right_names_the_patterns_for_the_prefix),
-        SCENE(a_denied_sharer_learns_that_it_needs_more_commands),
-        SCENE(a_denied_key_that_is_cut_off_ends_with_dots),
-        SCENE(the_stored_key_outlives_its_record_and_its_factory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

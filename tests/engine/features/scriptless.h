@@ -18,9 +18,8 @@ static struct call *plain_holder(const dlock_options *options)
     return call;
 }
 
-static void each_kind_of_server_is_recognized_and_then_a_call_takes_one_command(void **state)
+TEST(each_kind_of_server_is_recognized_and_then_a_call_takes_one_command, SCENE)
 {
-    (void)state;
     struct model_switches *switches = forbid_scripts();
     for (int i = 0; i < 4; i++) {
         switches->lacks_scripts = i / 2 == 1;
@@ -40,9 +39,8 @@ static void each_kind_of_server_is_recognized_and_then_a_call_takes_one_command(
     }
 }
 
-static void a_lock_that_could_not_be_released_is_not_acquired(void **state)
+TEST(a_lock_that_could_not_be_released_is_not_acquired, SCENE)
 {
-    (void)state;
     forbid_scripts()->has_delifeq = false;
     for (int i = 0; i < 2; i++) {
         struct call *call = start(PLAIN(.fail_open = true));
@@ -52,9 +50,8 @@ static void a_lock_that_could_not_be_released_is_not_acquired(void **state)
     }
 }
 
-static void calls_that_start_together_all_find_the_way(void **state)
+TEST(calls_that_start_together_all_find_the_way, SCENE)
 {
-    (void)state;
     static const char *const keys[] = {"a", "b", "c", "a"};
     forbid_scripts();
     for (size_t i = 0; i < COUNT(keys); i++) {
@@ -73,9 +70,8 @@ static void check_refused(const dlock_error *error)
 }
 
 /* Both before and after the factory has used plain commands. */
-static void what_needs_a_script_is_refused_with_advice(void **state)
+TEST(what_needs_a_script_is_refused_with_advice, SCENE)
 {
-    (void)state;
     const dlock_options *options[] = {OPTIONS(0), PLAIN(.wait_ms = AGES), PLAIN(.label = "label"),
                                       PLAIN(.holders = 2), PLAIN(.holders = READER)};
     dlock_lock *lock = new_handle();
@@ -98,9 +94,8 @@ static void what_needs_a_script_is_refused_with_advice(void **state)
     assert_int_equal(stats_of(first_factory()).debts, 0);
 }
 
-static void a_waiter_polls_with_no_queue(void **state)
+TEST(a_waiter_polls_with_no_queue, SCENE)
 {
-    (void)state;
     struct call *holder = plain_holder(PLAIN());
     arrive_with(NULL, PLAIN(.wait_ms = AGES, .no_queue = true));
     run(1000);
@@ -110,9 +105,8 @@ static void a_waiter_polls_with_no_queue(void **state)
     assert_picture("-0");
 }
 
-static void the_lock_of_another_client_is_never_touched(void **state)
+TEST(the_lock_of_another_client_is_never_touched, SCENE)
 {
-    (void)state;
     for (int i = 0; i < 3; i++) {
         dlock_lock *lock = &plain_holder(PLAIN())->lock;
         world_hold(&the_world, "k", 500);
@@ -125,9 +119,8 @@ static void the_lock_of_another_client_is_never_touched(void **state)
     }
 }
 
-static void renewal_keeps_the_lock_and_does_not_recreate_it(void **state)
+TEST(renewal_keeps_the_lock_and_does_not_recreate_it, SCENE)
 {
-    (void)state;
     struct call *call = plain_holder(PLAIN(.auto_renew = true));
     run(5 * LEASE);
     assert_picture("0");
@@ -138,9 +131,8 @@ static void renewal_keeps_the_lock_and_does_not_recreate_it(void **state)
     assert_null(world_find(&the_world, "k"));
 }
 
-static void release_after_sets_the_lease(void **state)
+TEST(release_after_sets_the_lease, SCENE)
 {
-    (void)state;
     dlock_lock *lock = &plain_holder(PLAIN())->lock;
     assert_yes(dlock_release_after(lock, 500), lock);
     assert_int_equal(world_lease(&the_world, "k"), 500 - LATENCY);
@@ -149,9 +141,8 @@ static void release_after_sets_the_lease(void **state)
 
 /* ---------------------------------------------------------------------- SET can shorten a lease */
 
-static void a_short_extend_leaves_no_more_validity_than_lease(void **state)
+TEST(a_short_extend_leaves_no_more_validity_than_lease, SCENE)
 {
-    (void)state;
     for (int lost = 0; lost < 2; lost++) {
         struct call *call = plain_holder(PLAIN(.margin_ms = 100));
         if (lost) {
@@ -165,9 +156,8 @@ static void a_short_extend_leaves_no_more_validity_than_lease(void **state)
 }
 
 /* The test runs the first extend itself, as if the network had delayed it past the second. */
-static void an_extend_that_may_still_arrive_limits_the_validity(void **state)
+TEST(an_extend_that_may_still_arrive_limits_the_validity, SCENE)
 {
-    (void)state;
     dlock_lock *lock = &plain_holder(PLAIN())->lock;
     world_fault(&the_world, FAULT_CLOSE_BEFORE, ANY_COMMAND);
     assert_yes(dlock_extend(lock, LEASE), lock);
@@ -178,9 +168,8 @@ static void an_extend_that_may_still_arrive_limits_the_validity(void **state)
 }
 
 /* It shortens the lease with scripts, too. */
-static void a_release_after_that_may_still_arrive_limits_the_validity(void **state)
+TEST(a_release_after_that_may_still_arrive_limits_the_validity, SCENE)
 {
-    (void)state;
     for (int allowed = 0; allowed < 2; allowed++) {
         forbid_scripts()->no_scripts = !allowed;
         struct call *call = arrive_with(NULL, PLAIN(.auto_renew = true));
@@ -192,9 +181,8 @@ static void a_release_after_that_may_still_arrive_limits_the_validity(void **sta
     }
 }
 
-static void extends_that_were_answered_do_not_limit_it(void **state)
+TEST(extends_that_were_answered_do_not_limit_it, SCENE)
 {
-    (void)state;
     dlock_lock *lock = &plain_holder(PLAIN())->lock;
     assert_yes(dlock_extend(lock, LEASE), lock);
     server_restarts(&the_world);
@@ -207,9 +195,8 @@ static void extends_that_were_answered_do_not_limit_it(void **state)
 /* --------------------------------------------------------------------------------------- faults */
 
 /* The fault hits each command in turn, the probes included. */
-static void no_lock_is_left_behind_whichever_command_fails(void **state)
+TEST(no_lock_is_left_behind_whichever_command_fails, SCENE)
 {
-    (void)state;
     static const enum fault_kind faults[] = {FAULT_CLOSE_BEFORE, FAULT_CLOSE_AFTER, FAULT_MUTE,
                                              FAULT_ANSWER};
     for (size_t i = 0; i < 8 * COUNT(faults); i++) {
@@ -229,9 +216,8 @@ static void no_lock_is_left_behind_whichever_command_fails(void **state)
     }
 }
 
-static void a_lock_is_extended_and_released_on_a_new_connection(void **state)
+TEST(a_lock_is_extended_and_released_on_a_new_connection, SCENE)
 {
-    (void)state;
     dlock_lock *lock = &plain_holder(PLAIN())->lock;
     server_restarts(&the_world);
     assert_yes(dlock_extend(lock, 0), lock);
@@ -239,9 +225,8 @@ static void a_lock_is_extended_and_released_on_a_new_connection(void **state)
     assert_yes(dlock_release(lock), lock);
 }
 
-static void scripts_work_as_soon_as_they_are_allowed(void **state)
+TEST(scripts_work_as_soon_as_they_are_allowed, SCENE)
 {
-    (void)state;
     struct call *holder = plain_holder(PLAIN());
     world_switches(&the_world)->no_scripts = false;
     leave(holder);
@@ -251,9 +236,8 @@ static void scripts_work_as_soon_as_they_are_allowed(void **state)
     assert_picture("--0");
 }
 
-static void replicas_must_confirm_plain_commands(void **state)
+TEST(replicas_must_confirm_plain_commands, SCENE)
 {
-    (void)state;
     static const dlock_config config = {.replicas = 1};
     struct model_switches *switches = forbid_scripts();
     assert_code(&arrive_with(&config, PLAIN())->lock, DLOCK_UNREACHABLE);
@@ -264,9 +248,8 @@ static void replicas_must_confirm_plain_commands(void **state)
     assert_no(dlock_extend(lock, 0), lock, DLOCK_UNREACHABLE);
 }
 
-static void other_data_in_the_key_means_that_the_lock_is_not_held(void **state)
+TEST(other_data_in_the_key_means_that_the_lock_is_not_held, SCENE)
 {
-    (void)state;
     const char *replace = "redis.call('DEL', KEYS[1]) redis.call('HSET', KEYS[1], 1, 1)";
     for (int i = 0; i < 4; i++) {
         forbid_scripts()->has_delex = i / 2 == 1;
@@ -294,9 +277,8 @@ static void three_servers(const char *url)
     the_crowd.meddled = true;
 }
 
-static void a_lock_follows_its_slot_in_a_cluster(void **state)
+TEST(a_lock_follows_its_slot_in_a_cluster, SCENE)
 {
-    (void)state;
     static struct model_node nodes[2];
     static struct model_slots slots = {0, MODEL_SLOTS - 1, &nodes[1], NULL};
     static const struct model_cluster cluster = {nodes, 2, &slots, 1, false};
@@ -317,9 +299,8 @@ static void a_lock_follows_its_slot_in_a_cluster(void **state)
     leave(arrive_with(NULL, PLAIN()));
 }
 
-static void a_quorum_repeats_a_failed_release_with_plain_commands(void **state)
+TEST(a_quorum_repeats_a_failed_release_with_plain_commands, SCENE)
 {
-    (void)state;
     three_servers("redis://s0 redis://s1 redis://s2");
     dlock_lock *lock = &arrive_with(NULL, PLAIN(.auto_renew = true, .no_queue = true))->lock;
     run(2 * LEASE);
@@ -330,9 +311,8 @@ static void a_quorum_repeats_a_failed_release_with_plain_commands(void **state)
     assert_yes(dlock_release(lock), lock);
 }
 
-static void extends_that_may_still_arrive_limit_the_validity_of_a_quorum(void **state)
+TEST(extends_that_may_still_arrive_limit_the_validity_of_a_quorum, SCENE)
 {
-    (void)state;
     three_servers("redis://s0 redis://s1 redis://s2");
     dlock_lock *lock = &arrive_with(NULL, PLAIN())->lock;
     world_fault(&the_world, FAULT_CLOSE_BEFORE, REQUEST_SET_IF)->times = 2;
@@ -341,9 +321,8 @@ static void extends_that_may_still_arrive_limit_the_validity_of_a_quorum(void **
     assert_in_range(dlock_remaining_ms(lock), VALID - SETTLE, VALID);
 }
 
-static void a_quorum_regains_a_server_without_queueing(void **state)
+TEST(a_quorum_regains_a_server_without_queueing, SCENE)
 {
-    (void)state;
     three_servers("redis://s0 redis://s1 redis://s2");
     arrive_with(NULL, PLAIN(.auto_renew = true));
     world_delete(on(0), "k");
@@ -354,9 +333,8 @@ static void a_quorum_regains_a_server_without_queueing(void **state)
     assert_non_null(world_find(on(0), "k"));
 }
 
-static void a_quorum_renews_a_limited_validity_at_a_fitting_pace(void **state)
+TEST(a_quorum_renews_a_limited_validity_at_a_fitting_pace, SCENE)
 {
-    (void)state;
     three_servers("redis://s0 redis://s1 redis://s2");
     dlock_lock *lock = &arrive_with(NULL, PLAIN(.auto_renew = true))->lock;
     world_fault(&the_world, FAULT_CLOSE_BEFORE, REQUEST_SET_IF)->times = 6;
@@ -364,33 +342,4 @@ static void a_quorum_renews_a_limited_validity_at_a_fitting_pace(void **state)
     run(LEASE);
     assert_in_range(dlock_remaining_ms(lock), 1000, 2000);
     assert_in_range(seen_count(REQUEST_SET_IF), 30, 70);
-}
-
-static int scriptless_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        SCENE(each_kind_of_server_is_recognized_and_then_a_call_takes_one_command),
-        SCENE(a_lock_that_could_not_be_released_is_not_acquired),
-        SCENE(calls_that_start_together_all_find_the_way),
-        SCENE(what_needs_a_script_is_refused_with_advice),
-        SCENE(a_waiter_polls_with_no_queue),
-        SCENE(the_lock_of_another_client_is_never_touched),
-        SCENE(renewal_keeps_the_lock_and_does_not_recreate_it),
-        SCENE(release_after_sets_the_lease),
-        SCENE(a_short_extend_leaves_no_more_validity_than_lease),
-        SCENE(an_extend_that_may_still_arrive_limits_the_validity),
-        SCENE(a_release_after_that_may_still_arrive_limits_the_validity),
-        SCENE(extends_that_were_answered_do_not_limit_it),
-        SCENE(no_lock_is_left_behind_whichever_command_fails),
-        SCENE(a_lock_is_extended_and_released_on_a_new_connection),
-        SCENE(scripts_work_as_soon_as_they_are_allowed),
-        SCENE(replicas_must_confirm_plain_commands),
-        SCENE(other_data_in_the_key_means_that_the_lock_is_not_held),
-        SCENE(a_lock_follows_its_slot_in_a_cluster),
-        SCENE(a_quorum_repeats_a_failed_release_with_plain_commands),
-        SCENE(extends_that_may_still_arrive_limit_the_validity_of_a_quorum),
-        SCENE(a_quorum_regains_a_server_without_queueing),
-        SCENE(a_quorum_renews_a_limited_validity_at_a_fitting_pace),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

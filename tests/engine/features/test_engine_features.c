@@ -13,15 +13,5 @@
 
 int main(void)
 {
-    int failed = shared_tests();
-    failed += acquire_all_tests();
-    failed += fence_key_tests();
-    failed += many_keys_tests();
-    failed += adopt_tests();
-    failed += margin_tests();
-    failed += prefix_tests();
-    failed += once_tests();
-    failed += scriptless_tests();
-    failed += other_servers_tests();
-    return failed > 0;
+    return run_suite();
 }

@@ -53,9 +53,8 @@ static dlock_factory *one_server(void)
 }
 
 /* The holder releases after SETTLE, so this covers the ask, the queue, the hand-off and more. */
-static void an_acquire_leaves_nothing_at_any_moment(void **state)
+TEST(an_acquire_leaves_nothing_at_any_moment)
 {
-    (void)state;
     for (int64_t at = 0; at <= 2 * SETTLE; at++) {
         dlock_factory *factory = one_server();
         ghost_hold(&the_world, "k", AGES);
@@ -74,11 +73,10 @@ static void an_acquire_leaves_nothing_at_any_moment(void **state)
 }
 
 /* Another call has read the reply. The release is sent at once, without a turn of the loop. */
-static void a_grant_that_is_not_yet_delivered_is_released(void **state)
+TEST(a_grant_that_is_not_yet_delivered_is_released)
 {
     dlock_factory *factory = one_server();
     dlock_lock *lock = started(factory);
-    (void)state;
     works_again(factory, "other");
     assert_true(dlock_is_acquired(lock) && dlock_is_pending(lock));
     abandon_and_free(lock);
@@ -88,10 +86,9 @@ static void a_grant_that_is_not_yet_delivered_is_released(void **state)
     scene_end();
 }
 
-static void an_extend_a_release_and_a_watch_end_too(void **state)
+TEST(an_extend_a_release_and_a_watch_end_too)
 {
     dlock_info info = DLOCK_INIT;
-    (void)state;
     for (int round = 0; round < 3 * (TRIP + 1); round++) {
         dlock_factory *factory = one_server();
         dlock_lock *lock = started(factory);
@@ -112,9 +109,8 @@ static void an_extend_a_release_and_a_watch_end_too(void **state)
     }
 }
 
-static void a_quorum_keeps_nothing_either(void **state)
+TEST(a_quorum_keeps_nothing_either)
 {
-    (void)state;
     for (int64_t at = 0; at <= 2 * SETTLE; at += at < 12 ? 1 : 7) {
         dlock_factory *factory = quorum_begin("...", 1);
         dlock_lock *lock = started(factory);
@@ -141,13 +137,12 @@ static void abandon_the_next(struct call *call)
     dlock_abandon(&call[1].lock);
 }
 
-static void a_callback_may_abandon_its_own_handle_or_another(void **state)
+TEST(a_callback_may_abandon_its_own_handle_or_another)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct call *own = crowd_acquire(crowd, 0, "own", &waits);
     struct call *first = crowd_acquire(crowd, 0, "first", &waits);
     struct call *second = crowd_acquire(crowd, 0, "second", &waits);
-    (void)state;
     own->on_done = abandon_in_done;
     first->on_done = abandon_the_next;
     works_again(own->factory, "other");
@@ -159,11 +154,10 @@ static void a_callback_may_abandon_its_own_handle_or_another(void **state)
     scene_end();
 }
 
-static void any_handle_may_be_abandoned_and_used_again(void **state)
+TEST(any_handle_may_be_abandoned_and_used_again)
 {
     dlock_factory *factory = one_server();
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     dlock_abandon(NULL);
     dlock_abandon(&lock);
     assert_true(dlock_acquire_start(factory, &lock, "k", &waits, count_done, NULL));
@@ -175,11 +169,10 @@ static void any_handle_may_be_abandoned_and_used_again(void **state)
 }
 
 /* A copy that has a call keeps the lock. */
-static void a_copy_does_not_end_the_call_of_another_handle(void **state)
+TEST(a_copy_does_not_end_the_call_of_another_handle)
 {
     struct call *call = scene_holder(&(dlock_options){.expiry_ms = LEASE});
     dlock_lock copy = call->lock;
-    (void)state;
     assert_true(dlock_extend_start(&call->lock, 0, crowd_done, call));
     dlock_abandon(&copy);
     run(SETTLE);
@@ -188,10 +181,9 @@ static void a_copy_does_not_end_the_call_of_another_handle(void **state)
     scene_end();
 }
 
-static void the_end_of_a_scope_abandons_a_started_call(void **state)
+TEST(the_end_of_a_scope_abandons_a_started_call)
 {
     dlock_factory *factory = one_server();
-    (void)state;
     {
         DLOCK_SCOPED(lock);
         assert_true(dlock_acquire_start(factory, &lock, "k", &waits, count_done, NULL));
@@ -203,15 +195,5 @@ static void the_end_of_a_scope_abandons_a_started_call(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_acquire_leaves_nothing_at_any_moment),
-        cmocka_unit_test(a_grant_that_is_not_yet_delivered_is_released),
-        cmocka_unit_test(an_extend_a_release_and_a_watch_end_too),
-        cmocka_unit_test(a_quorum_keeps_nothing_either),
-        cmocka_unit_test(a_callback_may_abandon_its_own_handle_or_another),
-        cmocka_unit_test(any_handle_may_be_abandoned_and_used_again),
-        cmocka_unit_test(a_copy_does_not_end_the_call_of_another_handle),
-        cmocka_unit_test(the_end_of_a_scope_abandons_a_started_call),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

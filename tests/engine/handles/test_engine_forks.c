@@ -121,9 +121,8 @@ static bool fork_at(int callback, bool closes_before, bool closes_after)
     return it.is_child;
 }
 
-static void a_child_returns_from_every_callback(void **state)
+TEST(a_child_returns_from_every_callback)
 {
-    (void)state;
     for (int way = 0; way < 4; way++) {
         int callback = 1;
         while (fork_at(callback, (way & 1) != 0, (way & 2) != 0)) {
@@ -133,9 +132,8 @@ static void a_child_returns_from_every_callback(void **state)
     }
 }
 
-static void a_call_of_the_parent_is_over_in_the_child(void **state)
+TEST(a_call_of_the_parent_is_over_in_the_child)
 {
-    (void)state;
     for (int closes_first = 0; closes_first < 2; closes_first++) {
         struct call *call = scene_waiter(&waits);
         fork_now();
@@ -152,10 +150,9 @@ static void a_call_of_the_parent_is_over_in_the_child(void **state)
     }
 }
 
-static void a_lock_that_is_not_held_has_a_reason(void **state)
+TEST(a_lock_that_is_not_held_has_a_reason)
 {
     struct call *call = scene_holder(&waits);
-    (void)state;
     scene_end();
     assert_code(&call->lock, DLOCK_LOST);
     assert_non_null(strstr(dlock_why(&call->lock)->text, "closed"));
@@ -170,10 +167,5 @@ static void a_lock_that_is_not_held_has_a_reason(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_child_returns_from_every_callback),
-        cmocka_unit_test(a_call_of_the_parent_is_over_in_the_child),
-        cmocka_unit_test(a_lock_that_is_not_held_has_a_reason),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -73,6 +73,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+#define WITH_FACTORY set_up, tear_down
+
 static void ignore_answer(dlock_lock *lock, bool answer, void *user)
 {
     (void)lock;
@@ -145,10 +147,9 @@ static void note_address(dlock_lock *lock, void *user)
 
 /* --------------------------------------------------------------------------- dropped and copied */
 
-static void a_dropped_lock_ends_with_its_lease_or_at_the_close(void **state)
+TEST(a_dropped_lock_ends_with_its_lease_or_at_the_close)
 {
     static const int32_t sharing[] = {0, 2, DLOCK_SHARED};
-    (void)state;
     for (int setup = 0; setup < SETUPS; setup++) {
         for (size_t i = 0; i < (setup == QUORUM ? 1 : COUNT(sharing)); i++) {
             dlock_options options = {.expiry_ms = LEASE, .holders = sharing[i]};
@@ -171,10 +172,9 @@ static void a_dropped_lock_ends_with_its_lease_or_at_the_close(void **state)
     }
 }
 
-static void locks_go_along_with_an_array_that_grows(void **state)
+TEST(locks_go_along_with_an_array_that_grows, WITH_FACTORY)
 {
     dlock_lock *locks = NULL;
-    (void)state;
     for (size_t i = 0; i < ROOM + 8; i++) {
         dlock_lock *grown = realloc(locks, (i + 1) * sizeof *locks);
         assert_non_null(grown);
@@ -190,11 +190,10 @@ static void locks_go_along_with_an_array_that_grows(void **state)
     assert_int_equal(world_key_count(&the_world), 0);
 }
 
-static void a_stale_copy_does_not_affect_the_next_lock_in_its_record(void **state)
+TEST(a_stale_copy_does_not_affect_the_next_lock_in_its_record, WITH_FACTORY)
 {
     dlock_lock lock = acquired("k", ONCE);
     dlock_lock copies[] = {lock, lock, lock, lock, lock, lock};
-    (void)state;
     assert_yes(dlock_release(&lock), &lock);
     acquire(&lock, "k", ONCE);
     assert_ptr_equal(lock._record, copies[0]._record);
@@ -212,12 +211,11 @@ static void a_stale_copy_does_not_affect_the_next_lock_in_its_record(void **stat
     assert_yes(dlock_release(&lock), &lock);
 }
 
-static void copies_allow_one_call_at_a_time(void **state)
+TEST(copies_allow_one_call_at_a_time, WITH_FACTORY)
 {
     dlock_lock lock = acquired("k", ONCE);
     dlock_lock copy = lock;
     dlock_lock target = DLOCK_INIT;
-    (void)state;
     assert_no(dlock_acquire(the_factory, &copy, "other", ONCE), &copy, DLOCK_ARGUMENT);
     assert_true(dlock_extend_start(&lock, AGES, ignore_answer, NULL));
     assert_no(dlock_release(&copy), &copy, DLOCK_ARGUMENT);
@@ -229,11 +227,10 @@ static void copies_allow_one_call_at_a_time(void **state)
 }
 
 /* The program may free a handle that it has forgotten. */
-static void on_lost_never_receives_a_forgotten_handle(void **state)
+TEST(on_lost_never_receives_a_forgotten_handle, WITH_FACTORY)
 {
     dlock_lock *told = NULL;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     acquire(&lock, "k", OPTIONS(.expiry_ms = SHORT, .on_lost = note_address, .user = &told));
     dlock_lock copy = lock;
     assert_true(dlock_extend_start(&copy, 0, ignore_answer, NULL));
@@ -242,13 +239,12 @@ static void on_lost_never_receives_a_forgotten_handle(void **state)
     assert_ptr_equal(told, &copy);
 }
 
-static void a_handle_outlives_its_factory(void **state)
+TEST(a_handle_outlives_its_factory, WITH_FACTORY)
 {
     dlock_lock lost =
         acquired("lost", OPTIONS(.expiry_ms = SHORT, .auto_renew = true, .max_hold_ms = 1));
     dlock_lock old = acquired("k", ONCE);
     const dlocki_life *life = the_factory->life;
-    (void)state;
     run(EXPIRED);
     const dlock_error *why = dlock_why(&lost);
     end();
@@ -267,11 +263,10 @@ static void a_handle_outlives_its_factory(void **state)
 
 /* ----------------------------------------------------------------------------------- dlock_move */
 
-static void a_move_takes_the_lock_and_on_lost_out_of_a_scope(void **state)
+TEST(a_move_takes_the_lock_and_on_lost_out_of_a_scope, WITH_FACTORY)
 {
     dlock_lock *told = NULL;
     dlock_lock to;
-    (void)state;
     memset(&to, FREED_BYTE, sizeof to);
     {
         DLOCK_SCOPED(from);
@@ -289,22 +284,20 @@ static void a_move_takes_the_lock_and_on_lost_out_of_a_scope(void **state)
     assert_string_equal(dlock_why(&to)->text, DLOCKI_SAYS_EXPIRED);
 }
 
-static void on_lost_follows_a_move_without_another_call(void **state)
+TEST(on_lost_follows_a_move_without_another_call, WITH_FACTORY)
 {
     dlock_lock *told = NULL;
     dlock_lock from = DLOCK_INIT;
     dlock_lock to = DLOCK_INIT;
-    (void)state;
     acquire(&from, "k", OPTIONS(.expiry_ms = SHORT, .on_lost = note_address, .user = &told));
     assert_yes(dlock_move(&to, &from), &from);
     run(EXPIRED);
     assert_ptr_equal(told, &to);
 }
 
-static void a_cancel_leaves_a_pending_extend_alone(void **state)
+TEST(a_cancel_leaves_a_pending_extend_alone, WITH_FACTORY)
 {
     dlock_lock lock = acquired("k", ONCE);
-    (void)state;
     assert_true(dlock_extend_start(&lock, 0, ignore_answer, NULL));
     dlock_cancel(&lock);
     run(SETTLE);
@@ -317,11 +310,10 @@ static void cancel_the_handle(struct world *world)
     world_cancel(world, world->lock);
 }
 
-static void a_cancel_leaves_an_adoption_alone(void **state)
+TEST(a_cancel_leaves_an_adoption_alone, WITH_FACTORY)
 {
     dlock_lock lock = acquired("k", ONCE);
     dlock_lock heir = DLOCK_INIT;
-    (void)state;
     the_world.latency_ms = 5;
     the_world.lock = &heir;
     the_world.on_wait = cancel_the_handle;
@@ -329,12 +321,11 @@ static void a_cancel_leaves_an_adoption_alone(void **state)
     the_world.on_wait = NULL;
 }
 
-static void a_refused_move_changes_no_lock(void **state)
+TEST(a_refused_move_changes_no_lock, WITH_FACTORY)
 {
     dlock_lock from = acquired("k", ONCE);
     dlock_lock copy = from;
     dlock_lock to = DLOCK_INIT;
-    (void)state;
     assert_false(dlock_move(&to, NULL));
     assert_no(dlock_move(NULL, &from), &from, DLOCK_ARGUMENT);
     assert_true(dlock_acquire_start(the_factory, &to, "other", ONCE, ignore_answer, NULL));
@@ -350,11 +341,10 @@ static void a_refused_move_changes_no_lock(void **state)
     assert_yes(dlock_release(&copy), &copy);
 }
 
-static void a_move_takes_along_why_an_acquire_failed(void **state)
+TEST(a_move_takes_along_why_an_acquire_failed, WITH_FACTORY)
 {
     dlock_lock from = DLOCK_INIT;
     dlock_lock to = DLOCK_INIT;
-    (void)state;
     ghost_hold(&the_world, "k", LEASE);
     assert_false(dlock_acquire(the_factory, &from, "k", ONCE));
     assert_yes(dlock_move(&to, &from), &from);
@@ -373,11 +363,10 @@ static void move_when_done(dlock_lock *lock, bool answer, void *user)
     move_to_user(lock, user);
 }
 
-static void callbacks_may_move_their_handle(void **state)
+TEST(callbacks_may_move_their_handle, WITH_FACTORY)
 {
     dlock_lock locks[3] = {DLOCK_INIT};
     const dlock_options options = {.expiry_ms = SHORT, .on_lost = move_to_user, .user = &locks[2]};
-    (void)state;
     assert_true(dlock_acquire_start(the_factory, locks, "k", &options, move_when_done, &locks[1]));
     run(SETTLE);
     assert_true(dlock_is_acquired(&locks[1]));
@@ -388,11 +377,10 @@ static void callbacks_may_move_their_handle(void **state)
 
 /* ----------------------------------------------------------------------------------- reclaiming */
 
-static void a_kept_handle_has_its_grant_after_its_record_was_reclaimed(void **state)
+TEST(a_kept_handle_has_its_grant_after_its_record_was_reclaimed, WITH_FACTORY)
 {
     const dlock_options options = {.expiry_ms = SHORT, .holders = 2};
     char owner[DLOCKI_OWNER_LENGTH + 1];
-    (void)state;
     (void)acquired("k", &options);
     dlock_lock lock = acquired("k", &options);
     uint64_t fence = dlock_fence(&lock);
@@ -423,11 +411,10 @@ static void ask_the_handle(struct world *world)
     (void)dlock_is_acquired(world->lock);
 }
 
-static void a_loss_during_acquire_all_does_not_count_for_the_next_grant(void **state)
+TEST(a_loss_during_acquire_all_does_not_count_for_the_next_grant, WITH_FACTORY)
 {
     static const char *const keys[] = {"a", "b"};
     dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
-    (void)state;
     world_hold(&the_world, "b", 3 * SHORT);
     world_at(&the_world, 10, delete_first_key);
     the_world.lock = &locks[0];
@@ -442,14 +429,13 @@ static void a_loss_during_acquire_all_does_not_count_for_the_next_grant(void **s
     assert_int_equal(dlock_fence(&locks[0]), fence);
 }
 
-static void a_lock_that_was_found_lost_never_gets_its_fence_back(void **state)
+TEST(a_lock_that_was_found_lost_never_gets_its_fence_back, WITH_FACTORY)
 {
     dlock_lock timed =
         acquired("timed", OPTIONS(.expiry_ms = SHORT, .auto_renew = true, .max_hold_ms = 1));
     dlock_lock broken = acquired("k", BRIEF);
     dlock_lock released = acquired("released", BRIEF);
     dlock_lock stale = released;
-    (void)state;
     run(SETTLE);
     assert_true(dlock_release(&released) && dlock_break(the_factory, "k", 0, NULL));
     run(SETTLE);
@@ -463,13 +449,12 @@ static void a_lock_that_was_found_lost_never_gets_its_fence_back(void **state)
     assert_code(&timed, DLOCK_LOST);
 }
 
-static void the_lock_that_expired_first_is_reclaimed_first(void **state)
+TEST(the_lock_that_expired_first_is_reclaimed_first, WITH_FACTORY)
 {
     dlock_lock late = acquired("late", OPTIONS(.expiry_ms = SHORT + SETTLE));
     dlock_lock early = acquired("early", BRIEF);
     dlock_lock extended = acquired("extended", OPTIONS(.expiry_ms = SETTLE));
     dlock_lock in_margin = acquired("k", OPTIONS(.expiry_ms = LEASE, .margin_ms = VALID - 10));
-    (void)state;
     drop_many(ROOM, ONCE);
     assert_yes(dlock_extend(&extended, LEASE), &extended);
     run(EXPIRED);
@@ -487,12 +472,11 @@ static void acquire_when_lost(dlock_lock *lock, void *user)
     *(int *)user += 1;
 }
 
-static void a_record_stays_until_its_callbacks_have_run(void **state)
+TEST(a_record_stays_until_its_callbacks_have_run, WITH_FACTORY)
 {
     int losses = 0;
     const dlock_options told = {.expiry_ms = SHORT, .on_lost = acquire_when_lost, .user = &losses};
     dlock_lock locks[3] = {DLOCK_INIT};
-    (void)state;
     records_exhaust(the_factory);
     acquire(&locks[0], "a", &told);
     acquire(&locks[1], "b", &told);
@@ -510,10 +494,9 @@ static void a_record_stays_until_its_callbacks_have_run(void **state)
 
 /* --------------------------------------------------------------------------------------- memory */
 
-static void memory_is_allocated_only_at_a_new_peak(void **state)
+TEST(memory_is_allocated_only_at_a_new_peak)
 {
     static const int32_t reserves[] = {0, 1, 100};
-    (void)state;
     for (size_t i = 0; i < COUNT(reserves); i++) {
         int room = reserves[i] > ROOM ? reserves[i] : ROOM;
         begin_with(ONE_SERVER, reserves[i]);
@@ -530,18 +513,16 @@ static void memory_is_allocated_only_at_a_new_peak(void **state)
     }
 }
 
-static void the_close_frees_the_records_of_lost_locks(void **state)
+TEST(the_close_frees_the_records_of_lost_locks, WITH_FACTORY)
 {
-    (void)state;
     drop_many(2 * ROOM, OPTIONS(.expiry_ms = SHORT, .auto_renew = true, .max_hold_ms = 1));
     run(EXPIRED);
     drop_many(1, BRIEF);   /* this sorts them */
     assert_int_equal(the_factory->stats.lost, 2 * ROOM);
 }
 
-static void reserved_room_is_enough_on_several_servers(void **state)
+TEST(reserved_room_is_enough_on_several_servers)
 {
-    (void)state;
     for (int setup = CLUSTER; setup < SETUPS; setup++) {
         begin_with(setup, ROOM);
         works_again(the_factory, "k");
@@ -553,12 +534,11 @@ static void reserved_room_is_enough_on_several_servers(void **state)
     }
 }
 
-static void without_memory_for_a_record_the_call_fails(void **state)
+TEST(without_memory_for_a_record_the_call_fails, WITH_FACTORY)
 {
     static const char *const keys[] = {"a", "b"};
     dlock_lock locks[2] = {DLOCK_INIT};
     dlock_error error;
-    (void)state;
     heap.most = heap.allocations;
     drop_many(ROOM - 1, ONCE);
     assert_no(dlock_acquire_all(the_factory, locks, keys, 2, ONCE), locks, DLOCK_MEMORY);
@@ -573,12 +553,11 @@ static void without_memory_for_a_record_the_call_fails(void **state)
     acquire(locks, "k", ONCE);
 }
 
-static void an_open_that_cannot_reserve_leaves_nothing(void **state)
+TEST(an_open_that_cannot_reserve_leaves_nothing, WITH_FACTORY)
 {
     static const int32_t reserves[] = {-1, DLOCKI_RESERVE_MAX + 1, DLOCKI_RESERVE_MAX};
     dlock_config config = {.alloc = counted_alloc, .free = counted_free};
     dlock_error error;
-    (void)state;
     heap.most = heap.allocations + 10;
     for (size_t i = 0; i < COUNT(reserves); i++) {
         config.reserve_locks = reserves[i];
@@ -590,12 +569,11 @@ static void an_open_that_cannot_reserve_leaves_nothing(void **state)
     }
 }
 
-static void a_million_dropped_locks_leave_the_memory_flat(void **state)
+TEST(a_million_dropped_locks_leave_the_memory_flat, WITH_FACTORY)
 {
     const char *fewer = getenv("DLOCK_SEEDS");
     const long count = fewer != NULL ? strtol(fewer, NULL, 10) : 1000000;
     const dlock_options options = {.expiry_ms = SHORT, .no_fence = true};
-    (void)state;
     for (long i = 0; i < EXPIRED + count; i++) {
         dlock_lock lock = DLOCK_INIT;
         heap.most = i < EXPIRED ? heap.most : heap.allocations;
@@ -607,11 +585,10 @@ static void a_million_dropped_locks_leave_the_memory_flat(void **state)
 }
 
 #ifdef DLOCKI_ASAN
-static void a_spare_record_is_poisoned(void **state)
+TEST(a_spare_record_is_poisoned, WITH_FACTORY)
 {
     dlock_lock lock = acquired("k", ONCE);
     dlocki_record *record = record_of(&lock);
-    (void)state;
     assert_null(__asan_region_is_poisoned(record, sizeof *record));
     assert_yes(dlock_release(&lock), &lock);
     assert_ptr_equal(__asan_region_is_poisoned(record, sizeof *record), &record->_caller);
@@ -633,9 +610,8 @@ static bool blames_itself(const char *key, int64_t wait_ms)
     return own != NULL;
 }
 
-static void the_text_says_if_the_same_factory_holds_the_lock(void **state)
+TEST(the_text_says_if_the_same_factory_holds_the_lock)
 {
-    (void)state;
     for (int setup = 0; setup < SETUPS; setup++) {
         dlock_lock waiter = DLOCK_INIT;
         begin_with(setup, 0);
@@ -653,39 +629,7 @@ static void the_text_says_if_the_same_factory_holds_the_lock(void **state)
     }
 }
 
-#define WITH_FACTORY(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        WITH_FACTORY(an_open_that_cannot_reserve_leaves_nothing),
-        WITH_FACTORY(a_handle_outlives_its_factory),
-        cmocka_unit_test(a_dropped_lock_ends_with_its_lease_or_at_the_close),
-        WITH_FACTORY(locks_go_along_with_an_array_that_grows),
-        WITH_FACTORY(a_stale_copy_does_not_affect_the_next_lock_in_its_record),
-        WITH_FACTORY(copies_allow_one_call_at_a_time),
-        WITH_FACTORY(on_lost_never_receives_a_forgotten_handle),
-        WITH_FACTORY(a_move_takes_the_lock_and_on_lost_out_of_a_scope),
-        WITH_FACTORY(on_lost_follows_a_move_without_another_call),
-        WITH_FACTORY(a_cancel_leaves_a_pending_extend_alone),
-        WITH_FACTORY(a_cancel_leaves_an_adoption_alone),
-        WITH_FACTORY(a_refused_move_changes_no_lock),
-        WITH_FACTORY(a_move_takes_along_why_an_acquire_failed),
-        WITH_FACTORY(callbacks_may_move_their_handle),
-        WITH_FACTORY(a_kept_handle_has_its_grant_after_its_record_was_reclaimed),
-        WITH_FACTORY(a_loss_during_acquire_all_does_not_count_for_the_next_grant),
-        WITH_FACTORY(a_lock_that_was_found_lost_never_gets_its_fence_back),
-        WITH_FACTORY(the_lock_that_expired_first_is_reclaimed_first),
-        WITH_FACTORY(a_record_stays_until_its_callbacks_have_run),
-        cmocka_unit_test(memory_is_allocated_only_at_a_new_peak),
-        WITH_FACTORY(the_close_frees_the_records_of_lost_locks),
-        cmocka_unit_test(reserved_room_is_enough_on_several_servers),
-        WITH_FACTORY(without_memory_for_a_record_the_call_fails),
-        WITH_FACTORY(a_million_dropped_locks_leave_the_memory_flat),
-#ifdef DLOCKI_ASAN
-        WITH_FACTORY(a_spare_record_is_poisoned),
-#endif
-        cmocka_unit_test(the_text_says_if_the_same_factory_holds_the_lock),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -55,9 +55,8 @@ static void copies_line_up(struct call **calls, const dlock_options *options)
 }
 
 /* This holds even while the copies have the same id. */
-static void only_one_copy_gets_the_lock(void **state)
+TEST(only_one_copy_gets_the_lock)
 {
-    (void)state;
     copies_begin(NOTHING);
     for (int i = 0; i < COPIES; i++) {
         the_crowd.factories[i]->id_is_due = false;
@@ -73,10 +72,9 @@ static void only_one_copy_gets_the_lock(void **state)
 }
 
 /* Each holds the lock for longer than its lease. */
-static void copies_queue_hand_over_and_renew(void **state)
+TEST(copies_queue_hand_over_and_renew)
 {
     const dlock_options options = {.expiry_ms = 1000, .wait_ms = AGES, .auto_renew = true};
-    (void)state;
     for (int past = 0; past < PASTS; past++) {
         struct call *calls[COPIES];
         copies_begin(past);
@@ -97,9 +95,8 @@ static void copies_queue_hand_over_and_renew(void **state)
 }
 
 /* With one channel for all, the subscription of another copy would make it look alive. */
-static void a_copy_that_dies_in_the_queue_is_skipped(void **state)
+TEST(a_copy_that_dies_in_the_queue_is_skipped)
 {
-    (void)state;
     for (int past = 0; past < PASTS; past++) {
         struct call *calls[COPIES];
         copies_begin(past);
@@ -117,10 +114,9 @@ static void a_copy_that_dies_in_the_queue_is_skipped(void **state)
 }
 
 /* Copies that retried in step would meet again each time. */
-static void copies_pause_for_different_times(void **state)
+TEST(copies_pause_for_different_times)
 {
     const dlock_options polls = {.expiry_ms = LEASE, .wait_ms = 1000, .no_queue = true};
-    (void)state;
     copies_begin(NOTHING);
     ghost_hold(&the_world, "k", AGES);
     for (int i = 0; i < COPIES; i++) {
@@ -147,9 +143,8 @@ static void id_of_next_lock(const char *key, char *id)
 }
 
 /* A break is announced on the channel in the holder's owner, and a hand-off on the waiter's. */
-static void the_id_stays_while_a_lock_or_a_ticket_has_it(void **state)
+TEST(the_id_stays_while_a_lock_or_a_ticket_has_it)
 {
-    (void)state;
     for (int waits = 0; waits < 2; waits++) {
         char before[ID + 1];
         char after[ID + 1];
@@ -178,9 +173,8 @@ static void the_id_stays_while_a_lock_or_a_ticket_has_it(void **state)
 }
 
 /* A server's `timeout` closes the command connection, and spares the inbox. */
-static void one_closed_connection_of_two_changes_no_id(void **state)
+TEST(one_closed_connection_of_two_changes_no_id)
 {
-    (void)state;
     for (enum side side = ON_COMMANDS; side <= ON_INBOX; side++) {
         char before[ID + 1];
         char after[ID + 1];
@@ -198,10 +192,9 @@ static void one_closed_connection_of_two_changes_no_id(void **state)
 }
 
 /* The listing finds a holder by the id in the name of its connection. */
-static void a_connection_that_stays_gets_the_new_name(void **state)
+TEST(a_connection_that_stays_gets_the_new_name)
 {
     char id[ID + 1];
-    (void)state;
     dlock_factory *factory = crowd_begin(1, LATENCY)->factories[0];
     dlocki_name_write(factory->own_name, factory->id, "host", 8, "program");
     struct call *holder = holder_in(0, ONCE);
@@ -219,11 +212,10 @@ static void a_connection_that_stays_gets_the_new_name(void **state)
 }
 
 /* Each change would cost the other servers a new name and a new inbox. */
-static void a_server_that_stays_down_changes_no_id(void **state)
+TEST(a_server_that_stays_down_changes_no_id)
 {
     char first[ID + 1];
     char later[ID + 1];
-    (void)state;
     pods_build(3, 0);
     several_kill(2);
     dns_join("redis://s0 redis://s1 redis://s2");
@@ -241,15 +233,5 @@ static void a_server_that_stays_down_changes_no_id(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_one_copy_gets_the_lock),
-        cmocka_unit_test(copies_queue_hand_over_and_renew),
-        cmocka_unit_test(a_copy_that_dies_in_the_queue_is_skipped),
-        cmocka_unit_test(copies_pause_for_different_times),
-        cmocka_unit_test(the_id_stays_while_a_lock_or_a_ticket_has_it),
-        cmocka_unit_test(one_closed_connection_of_two_changes_no_id),
-        cmocka_unit_test(a_connection_that_stays_gets_the_new_name),
-        cmocka_unit_test(a_server_that_stays_down_changes_no_id),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

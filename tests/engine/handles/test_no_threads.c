@@ -9,12 +9,11 @@ enum { LATENCY = 5, EXPIRY = 3000 };
 static const dlock_options renewed = {.expiry_ms = EXPIRY, .auto_renew = true};
 static const dlock_options waits = {.expiry_ms = EXPIRY, .wait_ms = 60000};
 
-static void a_blocking_call_cannot_renew_and_says_so(void **state)
+TEST(a_blocking_call_cannot_renew_and_says_so)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_no(dlock_acquire(factory, &lock, "k", &renewed), &lock, DLOCK_ARGUMENT);
     assert_non_null(strstr(dlock_why(&lock)->text, "dlock_acquire_start"));
     assert_int_equal(world->connects, 0);
@@ -22,11 +21,10 @@ static void a_blocking_call_cannot_renew_and_says_so(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_loop_renews_and_is_told_of_a_loss(void **state)
+TEST(a_loop_renews_and_is_told_of_a_loss)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
-    (void)state;
     crowd_run(crowd, 4 * EXPIRY);
     assert_true(dlock_is_acquired(&call->lock));
     assert_in_range(world_seen(crowd->world, DLOCKI_COMMAND_EXTEND), 10, 14);
@@ -39,12 +37,11 @@ static void a_loop_renews_and_is_told_of_a_loss(void **state)
     crowd_close(crowd);
 }
 
-static void a_lock_is_handed_over(void **state)
+TEST(a_lock_is_handed_over)
 {
     struct crowd *crowd = crowd_begin(2, LATENCY);
     struct call *holder = crowd_take(crowd, 0, "k", &waits);
     struct call *call = crowd_acquire(crowd, 1, "k", &waits);
-    (void)state;
     crowd_run(crowd, 500);
     assert_int_equal(call->told, 0);
     crowd_release(holder);
@@ -56,11 +53,6 @@ static void a_lock_is_handed_over(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_blocking_call_cannot_renew_and_says_so),
-        cmocka_unit_test(a_loop_renews_and_is_told_of_a_loss),
-        cmocka_unit_test(a_lock_is_handed_over),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

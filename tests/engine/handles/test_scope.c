@@ -38,12 +38,11 @@ static void lose_one(struct crowd *crowd, bool told, dlock_lock *copy)
     *copy = lock;
 }
 
-static void a_block_whose_lock_was_lost_leaves_nothing_in_the_books(void **state)
+TEST(a_block_whose_lock_was_lost_leaves_nothing_in_the_books)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     dlock_factory *factory = crowd->factories[0];
     int told;
-    (void)state;
     for (told = 0; told < 2; told++) {
         dlock_lock copy;
         lose_one(crowd, told != 0, &copy);
@@ -55,9 +54,6 @@ static void a_block_whose_lock_was_lost_leaves_nothing_in_the_books(void **state
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_block_whose_lock_was_lost_leaves_nothing_in_the_books),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -30,9 +30,8 @@ static struct crowd *begin(int addresses, int master)
     return crowd;
 }
 
-static void one_attempt_finds_the_master_at_any_address(void **state)
+TEST(one_attempt_finds_the_master_at_any_address)
 {
-    (void)state;
     for (int master = 0; master < WORLD_ADDRESSES; master++) {
         struct crowd *crowd = begin(WORLD_ADDRESSES, master);
         crowd_take(crowd, 0, "k", &one_attempt);
@@ -41,10 +40,9 @@ static void one_attempt_finds_the_master_at_any_address(void **state)
     }
 }
 
-static void one_attempt_finds_the_master_after_each_failover(void **state)
+TEST(one_attempt_finds_the_master_after_each_failover)
 {
     struct crowd *crowd = begin(3, 1);
-    (void)state;
     for (int i = 2; i < 8; i++) {
         crowd_release(crowd_take(crowd, 0, "k", &one_attempt));
         crowd_run(crowd, 1000);
@@ -54,9 +52,8 @@ static void one_attempt_finds_the_master_after_each_failover(void **state)
 }
 
 /* With or without a dead address among them. */
-static void a_name_with_only_replicas_is_tried_once_and_reported(void **state)
+TEST(a_name_with_only_replicas_is_tried_once_and_reported)
 {
-    (void)state;
     for (int dead = 0; dead < 2; dead++) {
         struct crowd *crowd = begin(3, NO_MASTER);
         struct call *call;
@@ -72,11 +69,10 @@ static void a_name_with_only_replicas_is_tried_once_and_reported(void **state)
 
 /* These replicas have none of the master's data. A read gets no error from them. */
 /* It accepts writes, and a script may not call INFO. So only the handshake shows what it is. */
-static void a_replica_is_not_believed_that_the_lock_is_free(void **state)
+TEST(a_replica_is_not_believed_that_the_lock_is_free)
 {
     struct crowd *crowd = begin(2, 1);
     struct call *call;
-    (void)state;
     model_switches(crowd->world->addresses[0].model)->writable = true;
     ghost_hold(crowd->world, "j", 1000);
     assert_true(dlock_inspect(crowd->factories[0], "j", 0, NULL, NULL));
@@ -97,12 +93,11 @@ static void first_address_recovers(struct world *world)
 }
 
 /* No other address is left to try, so the extend is sent before the server has named its role. */
-static void an_extend_that_reaches_a_replica_is_sent_again(void **state)
+TEST(an_extend_that_reaches_a_replica_is_sent_again)
 {
     struct crowd *crowd = begin(2, 0);
     struct fake_address *addresses = crowd->world->addresses;
     struct call *call = crowd_take(crowd, 0, "k", &one_attempt);
-    (void)state;
     model_load_script(addresses[1].model, SCRIPT_TEXT(EXTEND), strlen(SCRIPT_TEXT(EXTEND)));
     model_switches(addresses[1].model)->writable = true;   /* so the script cannot tell */
     crowd_run(crowd, 1000);
@@ -117,9 +112,8 @@ static void an_extend_that_reaches_a_replica_is_sent_again(void **state)
 }
 
 /* The user lacks the right, or a proxy closes the connection. */
-static void the_master_is_found_without_info(void **state)
+TEST(the_master_is_found_without_info)
 {
-    (void)state;
     for (int proxy = 0; proxy < 2; proxy++) {
         struct crowd *crowd = begin(2, !proxy);
         struct fault *fault = world_answer(crowd->world, DLOCKI_COMMAND_ROLE, "-NOPERM no\r\n");
@@ -132,13 +126,5 @@ static void the_master_is_found_without_info(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_attempt_finds_the_master_at_any_address),
-        cmocka_unit_test(one_attempt_finds_the_master_after_each_failover),
-        cmocka_unit_test(a_name_with_only_replicas_is_tried_once_and_reported),
-        cmocka_unit_test(a_replica_is_not_believed_that_the_lock_is_free),
-        cmocka_unit_test(an_extend_that_reaches_a_replica_is_sent_again),
-        cmocka_unit_test(the_master_is_found_without_info),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -19,9 +19,8 @@ static dlock_factory *begin(int outage, bool has_info)
 
 /* ------------------------------------------------------------------------------------- acquires */
 
-static void a_stranger_at_the_last_address_grants_nothing(void **state)
+TEST(a_stranger_at_the_last_address_grants_nothing)
 {
-    (void)state;
     for (int i = 0; i < 2 * OUTAGES; i++) {
         begin(i / 2, i % 2);
         int before = acquires_at(OLD);
@@ -39,9 +38,8 @@ static void a_stranger_at_the_last_address_grants_nothing(void **state)
     }
 }
 
-static void an_unchanged_run_id_lets_a_program_go_on(void **state)
+TEST(an_unchanged_run_id_lets_a_program_go_on)
 {
-    (void)state;
     for (int outage = 0; outage < OUTAGES; outage++) {
         begin(outage, true);
 
@@ -55,9 +53,8 @@ static void an_unchanged_run_id_lets_a_program_go_on(void **state)
 }
 
 /* The user may not read the run id, or the server has a new one. */
-static void without_proof_an_acquire_needs_the_lookup(void **state)
+TEST(without_proof_an_acquire_needs_the_lookup)
 {
-    (void)state;
     for (int i = 0; i < 2 * OUTAGES; i++) {
         bool restarts = i % 2;
         begin(i / 2, restarts);
@@ -75,9 +72,8 @@ static void without_proof_an_acquire_needs_the_lookup(void **state)
     }
 }
 
-static void one_attempt_waits_for_a_slow_lookup_that_confirms(void **state)
+TEST(one_attempt_waits_for_a_slow_lookup_that_confirms)
 {
-    (void)state;
     begin(FAILS, false);
     dns.fails = false;
     dns.takes_ms = 1200;
@@ -89,9 +85,8 @@ static void one_attempt_waits_for_a_slow_lookup_that_confirms(void **state)
     pods_end();
 }
 
-static void a_waiting_call_outlasts_the_stranger(void **state)
+TEST(a_waiting_call_outlasts_the_stranger)
 {
-    (void)state;
     for (int outage = 0; outage < OUTAGES; outage++) {
         begin(outage, true);
         ghost_hold(on(OLD), "k", AGES);
@@ -114,9 +109,8 @@ static void a_waiting_call_outlasts_the_stranger(void **state)
 
 /* The address refuses, is a black hole, or has a frozen server. Before that it may have had a
  * stranger. */
-static void fail_open_applies_if_no_server_answers(void **state)
+TEST(fail_open_applies_if_no_server_answers)
 {
-    (void)state;
     for (int i = 0; i < 6 * OUTAGES; i++) {
         int way = i % 3;
         begin(i / 6, false);
@@ -150,11 +144,10 @@ static void begin_moved(bool has_login)
 }
 
 /* What a stranger refuses says nothing about our server, so a waiting call goes on. */
-static void a_refusal_at_the_last_address_is_not_final(void **state)
+TEST(a_refusal_at_the_last_address_is_not_final)
 {
     static const char *const says[] = {"-WRONGPASS no\r\n", "HTTP/1.1 400 Bad Request\r\n",
                                        "-DENIED Redis is running in protected mode\r\n"};
-    (void)state;
     for (size_t i = 0; i < COUNT(says); i++) {
         begin_moved(true);
         several_answer(OLD, ANY_COMMAND, says[i])->times = 0;
@@ -173,9 +166,8 @@ static void a_refusal_at_the_last_address_is_not_final(void **state)
 }
 
 /* It may be a stranger, so our server may be alive and have a holder. */
-static void a_full_server_at_the_last_address_is_no_reason_to_fail_open(void **state)
+TEST(a_full_server_at_the_last_address_is_no_reason_to_fail_open)
 {
-    (void)state;
     for (int has_login = 0; has_login < 2; has_login++) {
         begin_moved(has_login);
 
@@ -189,9 +181,8 @@ static void a_full_server_at_the_last_address_is_no_reason_to_fail_open(void **s
 }
 
 /* Our server needs no password, so the stranger's demand for one is the first sign. */
-static void a_stranger_that_wants_a_password_costs_no_lock(void **state)
+TEST(a_stranger_that_wants_a_password_costs_no_lock)
 {
-    (void)state;
     for (int has_info = 0; has_info < 2; has_info++) {
         begin(FAILS, has_info);
         struct call *holder = holder_in(0, RENEWED);
@@ -205,9 +196,8 @@ static void a_stranger_that_wants_a_password_costs_no_lock(void **state)
 
 /* -------------------------------------------------------------------------------------- holders */
 
-static void a_holder_keeps_its_lock_and_that_confirms_the_server(void **state)
+TEST(a_holder_keeps_its_lock_and_that_confirms_the_server)
 {
-    (void)state;
     for (int i = 0; i < 2 * OUTAGES; i++) {
         begin(i / 2, false);
         dlock_options options = {.expiry_ms = LEASE, .auto_renew = true, .holders = 2 * (i % 2)};
@@ -223,9 +213,8 @@ static void a_holder_keeps_its_lock_and_that_confirms_the_server(void **state)
     }
 }
 
-static void a_release_reaches_the_last_address_and_confirms_it(void **state)
+TEST(a_release_reaches_the_last_address_and_confirms_it)
 {
-    (void)state;
     for (int waits = 0; waits < 2; waits++) {
         begin(FAILS, false);
         struct call *holder = holder_in(0, ONCE);
@@ -239,9 +228,8 @@ static void a_release_reaches_the_last_address_and_confirms_it(void **state)
     }
 }
 
-static void a_stranger_cannot_say_that_a_lock_is_lost(void **state)
+TEST(a_stranger_cannot_say_that_a_lock_is_lost)
 {
-    (void)state;
     for (int i = 0; i < 2 * OUTAGES; i++) {
         begin(i / 2, i % 2);
         struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = AGES});
@@ -258,9 +246,8 @@ static void a_stranger_cannot_say_that_a_lock_is_lost(void **state)
     }
 }
 
-static void a_holder_finds_its_server_when_the_name_is_back(void **state)
+TEST(a_holder_finds_its_server_when_the_name_is_back)
 {
-    (void)state;
     for (int has_threads = 0; has_threads < 2; has_threads++) {
         begin(has_threads ? FAILS : FAILS_WITHOUT_THREADS, true);
         struct call *holder = holder_in(0, RENEWED);
@@ -274,9 +261,8 @@ static void a_holder_finds_its_server_when_the_name_is_back(void **state)
     }
 }
 
-static void a_release_that_a_stranger_got_stays_owed(void **state)
+TEST(a_release_that_a_stranger_got_stays_owed)
 {
-    (void)state;
     begin(FAILS, true);
     struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = AGES});
     pod_moves(OLD, NEW);
@@ -293,9 +279,8 @@ static void a_release_that_a_stranger_got_stays_owed(void **state)
     pods_end();
 }
 
-static void a_replica_at_the_last_address_costs_no_lock(void **state)
+TEST(a_replica_at_the_last_address_costs_no_lock)
 {
-    (void)state;
     begin(FAILS, true);
     struct call *holder = holder_in(0, RENEWED);
     pod_moves(OLD, NEW);
@@ -306,9 +291,8 @@ static void a_replica_at_the_last_address_costs_no_lock(void **state)
 }
 
 /* The name had two addresses. Our server was away for a moment, so the other one was dialled. */
-static void a_stranger_does_not_hide_another_remembered_address(void **state)
+TEST(a_stranger_does_not_hide_another_remembered_address)
 {
-    (void)state;
     for (int has_info = 0; has_info < 2; has_info++) {
         pods_build(2, 2);
         world_switches(on(OLD))->no_info = !has_info;
@@ -335,9 +319,8 @@ static bool stop_listing(const dlock_listing *lock, void *user)
 }
 
 /* The holder's renewals go back and forth between a stranger and a frozen address. */
-static void a_stranger_that_we_have_left_still_rules_out_fail_open(void **state)
+TEST(a_stranger_that_we_have_left_still_rules_out_fail_open)
 {
-    (void)state;
     for (int64_t after_ms = 0; after_ms < 3000; after_ms += 300) {
         pods_build(2, 2);
         dns_join("redis://db");
@@ -352,9 +335,8 @@ static void a_stranger_that_we_have_left_still_rules_out_fail_open(void **state)
     }
 }
 
-static void no_tool_asks_a_stranger(void **state)
+TEST(no_tool_asks_a_stranger)
 {
-    (void)state;
     for (int outage = 0; outage < OUTAGES; outage++) {
         dlock_factory *factory = begin(outage, true);
         dlock_error errors[4];
@@ -377,9 +359,8 @@ static void no_tool_asks_a_stranger(void **state)
     }
 }
 
-static void a_tool_waits_for_the_lookup(void **state)
+TEST(a_tool_waits_for_the_lookup)
 {
-    (void)state;
     dlock_factory *factory = begin(FAILS, false);
     ghost_hold(on(OLD), "k", AGES);
     pod_moves(OLD, NEW);
@@ -404,10 +385,9 @@ static void locks_on_three_connections(void)
     }
 }
 
-static void only_a_name_needs_the_run_id_and_once_for_each_connection(void **state)
+TEST(only_a_name_needs_the_run_id_and_once_for_each_connection)
 {
     static const char *const urls[] = {"redis://db", "redis://10.0.0.1", "redis://localhost"};
-    (void)state;
     for (size_t i = 0; i < COUNT(urls); i++) {
         pods_build(1, 0);
         server_at(OLD)->name = urls[i] + strlen("redis://");
@@ -420,9 +400,8 @@ static void only_a_name_needs_the_run_id_and_once_for_each_connection(void **sta
 }
 
 /* INFO is denied, or a proxy hangs up on the question. */
-static void a_server_that_hides_its_run_id_is_asked_once(void **state)
+TEST(a_server_that_hides_its_run_id_is_asked_once)
 {
-    (void)state;
     for (int hangs_up = 0; hangs_up < 2; hangs_up++) {
         pods_build(1, 1);
         world_switches(on(OLD))->no_info = true;
@@ -449,9 +428,8 @@ static void count_info(const char *command)
 }
 
 /* The model, like Redis 6.2, cannot tell a script what its user may do. */
-static void a_user_with_a_name_risks_no_entry_in_the_acl_log(void **state)
+TEST(a_user_with_a_name_risks_no_entry_in_the_acl_log)
 {
-    (void)state;
     pods_build(1, 1);
     the_world.user = "app";
     server_at(OLD)->password = "secret";
@@ -465,9 +443,8 @@ static void a_user_with_a_name_risks_no_entry_in_the_acl_log(void **state)
 }
 
 /* A hiccup is no denial. */
-static void a_lost_question_for_the_run_id_is_asked_again(void **state)
+TEST(a_lost_question_for_the_run_id_is_asked_again)
 {
-    (void)state;
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         pods_build(1, 1);
         several_fault(OLD, is_busy ? FAULT_ANSWER : FAULT_DEAF, SELF)->text = SAYS_LATER;
@@ -484,9 +461,8 @@ static void a_lost_question_for_the_run_id_is_asked_again(void **state)
     }
 }
 
-static void a_strangers_run_id_or_denial_is_not_kept(void **state)
+TEST(a_strangers_run_id_or_denial_is_not_kept)
 {
-    (void)state;
     for (int denies = 0; denies < 2; denies++) {
         begin(FAILS, true);
         world_switches(on(NEW))->no_info = denies;
@@ -503,9 +479,8 @@ static void a_strangers_run_id_or_denial_is_not_kept(void **state)
     }
 }
 
-static void a_server_without_scripts_is_confirmed_too(void **state)
+TEST(a_server_without_scripts_is_confirmed_too)
 {
-    (void)state;
     pods_build(2, 1);
     for (int i = OLD; i <= NEW; i++) {
         world_switches(on(i))->lacks_scripts = true;
@@ -531,32 +506,5 @@ static void a_server_without_scripts_is_confirmed_too(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_stranger_at_the_last_address_grants_nothing),
-        cmocka_unit_test(an_unchanged_run_id_lets_a_program_go_on),
-        cmocka_unit_test(without_proof_an_acquire_needs_the_lookup),
-        cmocka_unit_test(one_attempt_waits_for_a_slow_lookup_that_confirms),
-        cmocka_unit_test(a_waiting_call_outlasts_the_stranger),
-        cmocka_unit_test(fail_open_applies_if_no_server_answers),
-        cmocka_unit_test(a_refusal_at_the_last_address_is_not_final),
-        cmocka_unit_test(a_full_server_at_the_last_address_is_no_reason_to_fail_open),
-        cmocka_unit_test(a_stranger_that_wants_a_password_costs_no_lock),
-        cmocka_unit_test(a_holder_keeps_its_lock_and_that_confirms_the_server),
-        cmocka_unit_test(a_release_reaches_the_last_address_and_confirms_it),
-        cmocka_unit_test(a_stranger_cannot_say_that_a_lock_is_lost),
-        cmocka_unit_test(a_holder_finds_its_server_when_the_name_is_back),
-        cmocka_unit_test(a_release_that_a_stranger_got_stays_owed),
-        cmocka_unit_test(a_replica_at_the_last_address_costs_no_lock),
-        cmocka_unit_test(a_stranger_does_not_hide_another_remembered_address),
-        cmocka_unit_test(a_stranger_that_we_have_left_still_rules_out_fail_open),
-        cmocka_unit_test(no_tool_asks_a_stranger),
-        cmocka_unit_test(a_tool_waits_for_the_lookup),
-        cmocka_unit_test(only_a_name_needs_the_run_id_and_once_for_each_connection),
-        cmocka_unit_test(a_server_that_hides_its_run_id_is_asked_once),
-        cmocka_unit_test(a_user_with_a_name_risks_no_entry_in_the_acl_log),
-        cmocka_unit_test(a_lost_question_for_the_run_id_is_asked_again),
-        cmocka_unit_test(a_strangers_run_id_or_denial_is_not_kept),
-        cmocka_unit_test(a_server_without_scripts_is_confirmed_too),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

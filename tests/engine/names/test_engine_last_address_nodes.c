@@ -19,9 +19,8 @@ static void cluster_begin_known(bool has_map)
     outage_begins(FAILS);
 }
 
-static void the_node_ids_confirm_a_node_of_a_cluster(void **state)
+TEST(the_node_ids_confirm_a_node_of_a_cluster)
 {
-    (void)state;
     cluster_begin_known(true);
     several_start(HOME);
     reconnects();
@@ -31,9 +30,8 @@ static void the_node_ids_confirm_a_node_of_a_cluster(void **state)
 }
 
 /* Only a lookup can confirm a node that hides its map. */
-static void a_blocking_lookup_skips_no_check_of_the_map(void **state)
+TEST(a_blocking_lookup_skips_no_check_of_the_map)
 {
-    (void)state;
     cluster_build(MASTERS, MASTERS, SPARE);
     the_world.judge = NULL;
     hide_the_map();
@@ -54,12 +52,11 @@ static void a_blocking_lookup_skips_no_check_of_the_map(void **state)
 }
 
 /* Without the right to read the map, both clusters look the same. */
-static void a_node_of_another_cluster_grants_nothing(void **state)
+TEST(a_node_of_another_cluster_grants_nothing)
 {
     static struct model_node node = {NULL, "s1", 6379, GHOST "0000", NULL};
     static const struct model_slots all = {0, MODEL_SLOTS - 1, &node, NULL};
     static const struct model_cluster other = {&node, 1, &all, 1, false};
-    (void)state;
     for (int has_map = 0; has_map < 2; has_map++) {
         cluster_begin_known(has_map);
         node.model = server_at(SPARE)->model;
@@ -92,9 +89,8 @@ static void stranger_redirects(int stranger, int target)
     world_switches(on(stranger))->cluster = world_switches(on(target))->cluster = &other;
 }
 
-static void a_stranger_cannot_redirect_the_client_of_one_server(void **state)
+TEST(a_stranger_cannot_redirect_the_client_of_one_server)
 {
-    (void)state;
     pods_build(3, 1);
     dns_join("redis://db");
     struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
@@ -108,9 +104,8 @@ static void a_stranger_cannot_redirect_the_client_of_one_server(void **state)
     pods_end();
 }
 
-static void a_stranger_cannot_redirect_the_client_of_a_cluster(void **state)
+TEST(a_stranger_cannot_redirect_the_client_of_a_cluster)
 {
-    (void)state;
     for (int has_map = 1; has_map >= 0; has_map--) {
         cluster_begin_known(has_map);
         struct call *holder = crowd_take(&the_crowd, 0, "{k}held", RENEWED);
@@ -124,9 +119,8 @@ static void a_stranger_cannot_redirect_the_client_of_a_cluster(void **state)
     }
 }
 
-static void a_holder_in_a_cluster_without_a_map_keeps_its_lock(void **state)
+TEST(a_holder_in_a_cluster_without_a_map_keeps_its_lock)
 {
-    (void)state;
     cluster_begin_known(false);
     several_start(HOME);
     struct call *holder = holder_in(0, RENEWED);
@@ -145,9 +139,8 @@ static void quorum_begin_known(void)
     outage_begins(FAILS);
 }
 
-static void the_run_ids_confirm_the_members_of_a_quorum(void **state)
+TEST(the_run_ids_confirm_the_members_of_a_quorum)
 {
-    (void)state;
     quorum_begin_known();
     reconnects();
 
@@ -155,9 +148,8 @@ static void the_run_ids_confirm_the_members_of_a_quorum(void **state)
     pods_end();
 }
 
-static void strangers_have_no_vote_in_a_quorum(void **state)
+TEST(strangers_have_no_vote_in_a_quorum)
 {
-    (void)state;
     quorum_begin_known();
     struct call *holder = crowd_take(&the_crowd, 0, "held", ONCE);
     run(SETTLE);
@@ -178,9 +170,8 @@ static void strangers_have_no_vote_in_a_quorum(void **state)
 }
 
 /* That is no mistake in the URL, which would end all calls. */
-static void members_of_a_quorum_may_swap_their_addresses(void **state)
+TEST(members_of_a_quorum_may_swap_their_addresses)
 {
-    (void)state;
     quorum_begin_known();
     pod_moves(0, 1);
     server_at(0)->name = "s1";
@@ -193,9 +184,8 @@ static void members_of_a_quorum_may_swap_their_addresses(void **state)
 }
 
 /* The servers restart during the outage, so only a lookup can confirm them. */
-static void a_blocking_lookup_skips_no_check_of_the_role(void **state)
+TEST(a_blocking_lookup_skips_no_check_of_the_role)
 {
-    (void)state;
     pods_build(3, 0);
     dns_join_without_threads("redis://s0 redis://s1 redis://s2?abstain_ms=0");
     warm_up();
@@ -223,17 +213,5 @@ static void a_blocking_lookup_skips_no_check_of_the_role(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_node_ids_confirm_a_node_of_a_cluster),
-        cmocka_unit_test(a_blocking_lookup_skips_no_check_of_the_map),
-        cmocka_unit_test(a_node_of_another_cluster_grants_nothing),
-        cmocka_unit_test(a_stranger_cannot_redirect_the_client_of_one_server),
-        cmocka_unit_test(a_stranger_cannot_redirect_the_client_of_a_cluster),
-        cmocka_unit_test(a_holder_in_a_cluster_without_a_map_keeps_its_lock),
-        cmocka_unit_test(the_run_ids_confirm_the_members_of_a_quorum),
-        cmocka_unit_test(strangers_have_no_vote_in_a_quorum),
-        cmocka_unit_test(members_of_a_quorum_may_swap_their_addresses),
-        cmocka_unit_test(a_blocking_lookup_skips_no_check_of_the_role),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

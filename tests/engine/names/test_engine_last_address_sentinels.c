@@ -40,9 +40,8 @@ static void goes_to_a_set_with_our_ids(int sentinel, int has_id_of)
 }
 
 /* The other sentinels stay connected, or reconnect too; their lookups fail, or work. */
-static void a_foreign_sentinel_with_a_higher_epoch_does_not_win(void **state)
+TEST(a_foreign_sentinel_with_a_higher_epoch_does_not_win)
 {
-    (void)state;
     for (int i = 0; i < 8; i++) {
         sentinels_begin(i & 1);
         dns.name = (i & 2) != 0 ? "s3" : NULL;
@@ -60,9 +59,8 @@ static void a_foreign_sentinel_with_a_higher_epoch_does_not_win(void **state)
     }
 }
 
-static void a_known_id_does_not_confirm_a_foreign_sentinel(void **state)
+TEST(a_known_id_does_not_confirm_a_foreign_sentinel)
 {
-    (void)state;
     for (int has_id_of = S3; has_id_of <= S4; has_id_of++) {
         sentinels_begin(true);
         struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
@@ -78,9 +76,8 @@ static void a_known_id_does_not_confirm_a_foreign_sentinel(void **state)
 
 /* Only one of our sentinels is left, and the foreign one has its id and a higher epoch. Ours is
  * confirmed, or has reconnected too. */
-static void a_foreign_sentinel_does_not_take_the_vote_of_ours_with_its_id(void **state)
+TEST(a_foreign_sentinel_does_not_take_the_vote_of_ours_with_its_id)
 {
-    (void)state;
     for (int is_confirmed = 1; is_confirmed >= 0; is_confirmed--) {
         sentinels_begin(true);
         struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
@@ -100,9 +97,8 @@ static void a_foreign_sentinel_does_not_take_the_vote_of_ours_with_its_id(void *
 }
 
 /* One, two or all addresses have gone to another set, and the rest are dead. */
-static void foreign_sentinels_alone_lead_to_no_lock(void **state)
+TEST(foreign_sentinels_alone_lead_to_no_lock)
 {
-    (void)state;
     for (int i = 0; i < 12; i++) {
         sentinels_begin(i & 1);
         for (int sentinel = S3; sentinel <= S5; sentinel++) {
@@ -124,9 +120,8 @@ static void foreign_sentinels_alone_lead_to_no_lock(void **state)
 }
 
 /* Nor must its epoch make the next true failover look outdated. */
-static void a_foreign_epoch_is_not_kept(void **state)
+TEST(a_foreign_epoch_is_not_kept)
 {
-    (void)state;
     for (int has_ids = 0; has_ids < 2; has_ids++) {
         sentinels_begin(has_ids);
         for (int i = S3; i <= S5; i++) {
@@ -151,9 +146,8 @@ static void a_foreign_epoch_is_not_kept(void **state)
     }
 }
 
-static void a_holder_keeps_its_lock_if_only_a_foreign_sentinel_answers(void **state)
+TEST(a_holder_keeps_its_lock_if_only_a_foreign_sentinel_answers)
 {
-    (void)state;
     for (int has_ids = 0; has_ids < 2; has_ids++) {
         sentinels_begin(has_ids);
         struct call *holder = holder_in(0, RENEWED);
@@ -169,9 +163,8 @@ static void a_holder_keeps_its_lock_if_only_a_foreign_sentinel_answers(void **st
 
 /* Without ids they look like a majority that reports a failover. We then leave our master, and a
  * holder loses its lock: that is reported, and a second holder would not be. */
-static void two_foreign_sentinels_lead_to_no_grant_at_their_master(void **state)
+TEST(two_foreign_sentinels_lead_to_no_grant_at_their_master)
 {
-    (void)state;
     for (int has_ids = 1; has_ids >= 0; has_ids--) {
         sentinels_begin(has_ids);
         struct call *holder = holder_in(0, RENEWED);
@@ -188,9 +181,8 @@ static void two_foreign_sentinels_lead_to_no_grant_at_their_master(void **state)
 }
 
 /* Its id, or an epoch that is not higher, shows at once that its vote means no failover. */
-static void a_sentinel_that_is_known_to_be_wrong_pauses_nothing(void **state)
+TEST(a_sentinel_that_is_known_to_be_wrong_pauses_nothing)
 {
-    (void)state;
     for (int has_ids = 0; has_ids < 2; has_ids++) {
         sentinels_begin(has_ids);
         crowd_take(&the_crowd, 0, "held", RENEWED);
@@ -204,9 +196,8 @@ static void a_sentinel_that_is_known_to_be_wrong_pauses_nothing(void **state)
     }
 }
 
-static void a_foreign_sentinel_causes_only_one_pause(void **state)
+TEST(a_foreign_sentinel_causes_only_one_pause)
 {
-    (void)state;
     sentinels_begin(false);
     crowd_take(&the_crowd, 0, "held", RENEWED);
     goes_to_another_set(S3);
@@ -219,9 +210,8 @@ static void a_foreign_sentinel_causes_only_one_pause(void **state)
     pods_end();
 }
 
-static void a_foreign_sentinel_among_those_of_one_name_does_not_win(void **state)
+TEST(a_foreign_sentinel_among_those_of_one_name_does_not_win)
 {
-    (void)state;
     for (int sentinel = S3; sentinel <= S5; sentinel++) {
         sentinels_build(3, "all");
         dns_join("redis+sentinel://all/led");
@@ -235,9 +225,8 @@ static void a_foreign_sentinel_among_those_of_one_name_does_not_win(void **state
     }
 }
 
-static void a_holder_follows_a_failover_that_remembered_sentinels_report(void **state)
+TEST(a_holder_follows_a_failover_that_remembered_sentinels_report)
 {
-    (void)state;
     for (int has_ids = 0; has_ids < 2; has_ids++) {
         sentinels_begin(has_ids);
         struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
@@ -255,9 +244,8 @@ static void a_holder_follows_a_failover_that_remembered_sentinels_report(void **
 }
 
 /* The first sentinel to know of a failover has just reconnected. The old master is writable. */
-static void one_remembered_sentinel_keeps_us_from_a_replaced_master(void **state)
+TEST(one_remembered_sentinel_keeps_us_from_a_replaced_master)
 {
-    (void)state;
     for (int has_ids = 0; has_ids < 2; has_ids++) {
         sentinels_begin(has_ids);
         crowd_take(&the_crowd, 0, "held", RENEWED);
@@ -279,9 +267,8 @@ static void one_remembered_sentinel_keeps_us_from_a_replaced_master(void **state
 }
 
 /* The run id of the master is the proof. */
-static void a_program_goes_on_if_its_master_is_the_same(void **state)
+TEST(a_program_goes_on_if_its_master_is_the_same)
 {
-    (void)state;
     sentinels_begin(true);
     for (int i = S3; i <= S5; i++) {
         several_start(i);
@@ -293,9 +280,8 @@ static void a_program_goes_on_if_its_master_is_the_same(void **state)
 }
 
 /* It looks the same as another set whose sentinels have our ids. */
-static void a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed(void **state)
+TEST(a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed)
 {
-    (void)state;
     sentinels_begin(true);
     several_start(MASTER);
     reconnects();
@@ -307,9 +293,8 @@ static void a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed(void
     pods_end();
 }
 
-static void a_master_with_a_name_is_confirmed_by_its_sentinels(void **state)
+TEST(a_master_with_a_name_is_confirmed_by_its_sentinels)
 {
-    (void)state;
     for (int is_stranger = 0; is_stranger < 2; is_stranger++) {
         sentinels_build(3, NULL);
         dns.name = server_at(MASTER)->name = "db";
@@ -338,9 +323,8 @@ static void a_master_with_a_name_is_confirmed_by_its_sentinels(void **state)
 }
 
 /* All sentinels are new processes, and another server has the master's address. */
-static void unconfirmed_sentinels_expose_a_stranger_but_confirm_none(void **state)
+TEST(unconfirmed_sentinels_expose_a_stranger_but_confirm_none)
 {
-    (void)state;
     for (int watch_stranger = 0; watch_stranger < 2; watch_stranger++) {
         sentinels_begin(true);
         holder_in(0, RENEWED);
@@ -364,9 +348,8 @@ static void unconfirmed_sentinels_expose_a_stranger_but_confirm_none(void **stat
     }
 }
 
-static void a_sentinel_that_denies_its_id_is_not_asked_again(void **state)
+TEST(a_sentinel_that_denies_its_id_is_not_asked_again)
 {
-    (void)state;
     sentinels_build(3, NULL);
     struct fault *denial = world_answer(&the_world, SELF, "-NOPERM no permissions\r\n");
     denial->side = ON_SENTINEL;
@@ -384,24 +367,5 @@ static void a_sentinel_that_denies_its_id_is_not_asked_again(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_foreign_sentinel_with_a_higher_epoch_does_not_win),
-        cmocka_unit_test(a_known_id_does_not_confirm_a_foreign_sentinel),
-        cmocka_unit_test(a_foreign_sentinel_does_not_take_the_vote_of_ours_with_its_id),
-        cmocka_unit_test(foreign_sentinels_alone_lead_to_no_lock),
-        cmocka_unit_test(a_foreign_epoch_is_not_kept),
-        cmocka_unit_test(a_holder_keeps_its_lock_if_only_a_foreign_sentinel_answers),
-        cmocka_unit_test(two_foreign_sentinels_lead_to_no_grant_at_their_master),
-        cmocka_unit_test(a_sentinel_that_is_known_to_be_wrong_pauses_nothing),
-        cmocka_unit_test(a_foreign_sentinel_causes_only_one_pause),
-        cmocka_unit_test(a_foreign_sentinel_among_those_of_one_name_does_not_win),
-        cmocka_unit_test(a_holder_follows_a_failover_that_remembered_sentinels_report),
-        cmocka_unit_test(one_remembered_sentinel_keeps_us_from_a_replaced_master),
-        cmocka_unit_test(a_program_goes_on_if_its_master_is_the_same),
-        cmocka_unit_test(a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed),
-        cmocka_unit_test(a_master_with_a_name_is_confirmed_by_its_sentinels),
-        cmocka_unit_test(unconfirmed_sentinels_expose_a_stranger_but_confirm_none),
-        cmocka_unit_test(a_sentinel_that_denies_its_id_is_not_asked_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

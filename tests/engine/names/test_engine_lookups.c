@@ -70,11 +70,10 @@ static void attempt_fails(struct crowd *crowd, const char *text)
     }
 }
 
-static void a_lookup_may_take_as_long_as_the_call(void **state)
+TEST(a_lookup_may_take_as_long_as_the_call)
 {
     static const char *const urls[] = {"redis://db", "redis+sentinel://s0,s1/led"};
     static const dlock_options twice = {.retry_count = 1};
-    (void)state;
     for (int i = 0; i < 4; i++) {
         struct crowd *crowd = begin(urls[i % 2]);
         dns.name = "db";
@@ -84,11 +83,10 @@ static void a_lookup_may_take_as_long_as_the_call(void **state)
     }
 }
 
-static void a_late_answer_serves_a_later_call(void **state)
+TEST(a_late_answer_serves_a_later_call)
 {
     struct crowd *crowd = begin("redis://db");
     dlock_error error;
-    (void)state;
     dns.takes_ms = 6000;
     attempt_fails(crowd, "db, port 6379, cannot be found: the lookup of its name is too slow.");
     assert_false(dlock_inspect(crowd->factories[0], "k", 0, NULL, &error));
@@ -98,10 +96,9 @@ static void a_late_answer_serves_a_later_call(void **state)
     end(crowd);
 }
 
-static void an_answer_that_lay_unread_is_not_fresh(void **state)
+TEST(an_answer_that_lay_unread_is_not_fresh)
 {
     struct crowd *crowd = begin("redis://db");
-    (void)state;
     dns.takes_ms = 3000;
     attempt_fails(crowd, "too slow");
     crowd->stopped[0] = true;
@@ -115,10 +112,9 @@ static void an_answer_that_lay_unread_is_not_fresh(void **state)
 }
 
 /* Without INFO nothing would confirm the last address, so the lock is acquired beforehand. */
-static void both_links_use_the_last_address(void **state)
+TEST(both_links_use_the_last_address)
 {
     static const dlock_options renewed = {.expiry_ms = 1000, .auto_renew = true};
-    (void)state;
     for (int way = 0; way < 4; way++) {
         bool slow = way % 2;
         bool has_info = way < 2;
@@ -141,9 +137,8 @@ static void both_links_use_the_last_address(void **state)
     }
 }
 
-static void the_last_address_is_tried_again_while_the_lookup_hangs(void **state)
+TEST(the_last_address_is_tried_again_while_the_lookup_hangs)
 {
-    (void)state;
     for (int has_info = 0; has_info < 2; has_info++) {
         struct crowd *crowd = begin_known("redis://db", has_info);
         dns.fails = true;
@@ -164,9 +159,8 @@ static void the_last_address_is_tried_again_while_the_lookup_hangs(void **state)
 }
 
 /* The old address refuses, is silent, or leads to a replica. */
-static void one_attempt_follows_a_slow_name_that_has_moved(void **state)
+TEST(one_attempt_follows_a_slow_name_that_has_moved)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         struct crowd *crowd = begin_known("redis://db", true);
         struct fake_address *old = &the_world.addresses[OLD];
@@ -189,9 +183,8 @@ static void one_attempt_follows_a_slow_name_that_has_moved(void **state)
     }
 }
 
-static void a_late_answer_ends_only_a_connection_that_it_contradicts(void **state)
+TEST(a_late_answer_ends_only_a_connection_that_it_contradicts)
 {
-    (void)state;
     for (int way = 0; way < 4; way++) {
         bool moves = way % 2;
         bool has_info = way < 2;
@@ -216,11 +209,10 @@ static void a_late_answer_ends_only_a_connection_that_it_contradicts(void **stat
 }
 
 /* More masters than the factory has room for, so that the room of "db" is reused. */
-static void a_name_never_gets_the_address_of_another(void **state)
+TEST(a_name_never_gets_the_address_of_another)
 {
     static char host[] = "a";
     struct crowd *crowd = begin_known("redis+sentinel://s0,s1/led", true);
-    (void)state;
     for (int i = 1; i < 26; i++) {
         host[0]++;
         masters[0] = masters[1] = (struct model_master){"led", host, 6379, i};
@@ -232,11 +224,10 @@ static void a_name_never_gets_the_address_of_another(void **state)
     end(crowd);
 }
 
-static void a_sentinel_with_a_slow_name_delays_only_one_call(void **state)
+TEST(a_sentinel_with_a_slow_name_delays_only_one_call)
 {
     struct crowd *crowd = begin("redis+sentinel://s0,s1/led");
     int64_t began = the_world.now;
-    (void)state;
     dns.name = "s0";
     dns.takes_ms = HANGS;
     crowd_take(crowd, 0, "k", &once);
@@ -249,10 +240,9 @@ static void a_sentinel_with_a_slow_name_delays_only_one_call(void **state)
 }
 
 /* The announcement is lost, so only a new search finds the new master. */
-static void a_dead_master_with_a_slow_name_is_left(void **state)
+TEST(a_dead_master_with_a_slow_name_is_left)
 {
     static const dlock_options waits = {.wait_ms = 4000};
-    (void)state;
     for (int known = 0; known < 2; known++) {
         const char *url = "redis+sentinel://s0,s1/led";
         struct crowd *crowd = known ? begin_known(url, true) : begin(url);
@@ -268,11 +258,10 @@ static void a_dead_master_with_a_slow_name_is_left(void **state)
     }
 }
 
-static void a_tie_ends_when_a_slow_alias_is_found(void **state)
+TEST(a_tie_ends_when_a_slow_alias_is_found)
 {
     struct crowd *crowd = begin("redis+sentinel://s0,s1/led");
     int64_t began = the_world.now;
-    (void)state;
     world_answer(crowd->world, DLOCKI_COMMAND_EPOCH, "-NOPERM no\r\n")->times = 0;
     world_switches(crowd->world)->watched = true;
     dns.name = masters[1].host = "alias";
@@ -285,9 +274,8 @@ static void a_tie_ends_when_a_slow_alias_is_found(void **state)
 }
 
 /* The first host is the master of this key. */
-static void one_attempt_suffices_if_all_names_of_a_cluster_are_slow(void **state)
+TEST(one_attempt_suffices_if_all_names_of_a_cluster_are_slow)
 {
-    (void)state;
     cluster_begin(0);
     factory_join("redis+cluster://s0,s1,s2");
     dns.takes_ms = 2000;
@@ -295,9 +283,8 @@ static void one_attempt_suffices_if_all_names_of_a_cluster_are_slow(void **state
     servers_end();
 }
 
-static void a_slow_host_of_a_cluster_delays_only_itself(void **state)
+TEST(a_slow_host_of_a_cluster_delays_only_itself)
 {
-    (void)state;
     cluster_begin(0);
     factory_join("redis+cluster://s0,s1,s2");
     dns.name = "s0";
@@ -308,20 +295,5 @@ static void a_slow_host_of_a_cluster_delays_only_itself(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lookup_may_take_as_long_as_the_call),
-        cmocka_unit_test(a_late_answer_serves_a_later_call),
-        cmocka_unit_test(an_answer_that_lay_unread_is_not_fresh),
-        cmocka_unit_test(both_links_use_the_last_address),
-        cmocka_unit_test(the_last_address_is_tried_again_while_the_lookup_hangs),
-        cmocka_unit_test(one_attempt_follows_a_slow_name_that_has_moved),
-        cmocka_unit_test(a_late_answer_ends_only_a_connection_that_it_contradicts),
-        cmocka_unit_test(a_name_never_gets_the_address_of_another),
-        cmocka_unit_test(a_sentinel_with_a_slow_name_delays_only_one_call),
-        cmocka_unit_test(a_dead_master_with_a_slow_name_is_left),
-        cmocka_unit_test(a_tie_ends_when_a_slow_alias_is_found),
-        cmocka_unit_test(one_attempt_suffices_if_all_names_of_a_cluster_are_slow),
-        cmocka_unit_test(a_slow_host_of_a_cluster_delays_only_itself),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -8,9 +8,8 @@ enum { S3 = FIRST_SENTINEL, S4, S5, S6, HELLO = 2200 };
 /* ------------------------------------------------------------------ one name, several sentinels */
 
 /* Any one of them has missed the failover. */
-static void each_sentinel_of_a_name_has_a_vote(void **state)
+TEST(each_sentinel_of_a_name_has_a_vote)
 {
-    (void)state;
     for (int i = 0; i < 12; i++) {
         sentinels_build(3, "all");
         for (int sentinel = S3; sentinel <= S5; sentinel++) {
@@ -28,9 +27,8 @@ static void each_sentinel_of_a_name_has_a_vote(void **state)
     }
 }
 
-static void the_announcement_of_any_sentinel_is_heard(void **state)
+TEST(the_announcement_of_any_sentinel_is_heard)
 {
-    (void)state;
     for (int leader = S3; leader <= S5; leader++) {
         sentinels_build(3, "all");
         dns_join(ONE_NAME);
@@ -44,9 +42,8 @@ static void the_announcement_of_any_sentinel_is_heard(void **state)
 }
 
 /* The outdated sentinel has two addresses, of one family or of two. */
-static void a_sentinel_with_two_addresses_has_one_vote(void **state)
+TEST(a_sentinel_with_two_addresses_has_one_vote)
 {
-    (void)state;
     for (int is_ipv6 = 0; is_ipv6 < 2; is_ipv6++) {
         sentinels_build(3, "all");
         forbid_epochs();
@@ -64,9 +61,8 @@ static void a_sentinel_with_two_addresses_has_one_vote(void **state)
 }
 
 /* Its own name is in the URL too. These sentinels have no ids. */
-static void a_sentinel_with_two_names_has_one_vote(void **state)
+TEST(a_sentinel_with_two_names_has_one_vote)
 {
-    (void)state;
     sentinels_build(3, "all");
     forbid_epochs();
     sentinel_names(S4, PROMOTED, 2);
@@ -83,9 +79,8 @@ static void a_sentinel_with_two_names_has_one_vote(void **state)
 }
 
 /* Only a denial is an entry in ACL LOG, and a reason to stop asking. */
-static void a_sentinel_without_an_id_does_not_hide_those_of_others(void **state)
+TEST(a_sentinel_without_an_id_does_not_hide_those_of_others)
 {
-    (void)state;
     sentinels_build(3, "all");
     forbid_epochs();
     dns.second_family[S3] = AF_INET;
@@ -103,10 +98,9 @@ static void a_sentinel_without_an_id_does_not_hide_those_of_others(void **state)
 }
 
 /* S3 is outdated, and answers at its old address and at its new one. */
-static void a_sentinel_that_has_moved_has_one_vote_without_ids(void **state)
+TEST(a_sentinel_that_has_moved_has_one_vote_without_ids)
 {
     enum { NEW_ADDRESS = S5 + 1 };
-    (void)state;
     sentinels_build(4, "all");
     forbid_epochs();
     server_at(NEW_ADDRESS)->name = NO_NAME;
@@ -130,9 +124,8 @@ static void a_sentinel_that_has_moved_has_one_vote_without_ids(void **state)
 }
 
 /* Only one of the two connections to S3 brings the announcement. The others are outdated. */
-static void an_announcement_counts_whichever_connection_has_brought_it(void **state)
+TEST(an_announcement_counts_whichever_connection_has_brought_it)
 {
-    (void)state;
     for (int deaf = 0; deaf < 2; deaf++) {
         sentinels_build(3, "all");
         forbid_epochs();
@@ -151,9 +144,8 @@ static void an_announcement_counts_whichever_connection_has_brought_it(void **st
 
 /* S3 votes alone, and leaves the name before the master's address accepts the connection. The
  * server there is one that no sentinel watches. */
-static void a_master_is_checked_although_its_only_voter_has_gone(void **state)
+TEST(a_master_is_checked_although_its_only_voter_has_gone)
 {
-    (void)state;
     sentinels_build(2, "all");
     forbid_epochs();
     world_switches(on(MASTER))->watched = false;
@@ -171,9 +163,8 @@ static void a_master_is_checked_although_its_only_voter_has_gone(void **state)
 }
 
 /* The same, but a sentinel of another set gets the voter's address. */
-static void a_master_is_checked_although_its_only_voter_was_replaced(void **state)
+TEST(a_master_is_checked_although_its_only_voter_was_replaced)
 {
-    (void)state;
     sentinels_build(1, "all");
     forbid_epochs();
     world_switches(on(MASTER))->watched = false;
@@ -195,9 +186,8 @@ static void a_master_is_checked_although_its_only_voter_was_replaced(void **stat
 
 /* S4 learns of the failover after it has voted, and its announcement does not reach us. S5 is
  * outdated. */
-static void old_votes_do_not_lead_back_to_a_replaced_master(void **state)
+TEST(old_votes_do_not_lead_back_to_a_replaced_master)
 {
-    (void)state;
     sentinels_build(3, "all");
     forbid_epochs();
     dns_join(ONE_NAME);
@@ -213,10 +203,9 @@ static void old_votes_do_not_lead_back_to_a_replaced_master(void **state)
 }
 
 /* The old address of S3 accepts connections, and never replies. S4 and S5 are the majority. */
-static void a_silent_address_that_has_left_the_name_is_not_counted(void **state)
+TEST(a_silent_address_that_has_left_the_name_is_not_counted)
 {
     enum { NEW_ADDRESS = S5 + 1 };
-    (void)state;
     sentinels_build(4, "all");
     forbid_epochs();
     server_at(NEW_ADDRESS)->name = NO_NAME;
@@ -236,9 +225,8 @@ static void a_silent_address_that_has_left_the_name_is_not_counted(void **state)
 }
 
 /* Lookups fail and the master is dead, so nothing confirms the new process at the old address. */
-static void a_new_sentinel_that_announces_the_end_of_our_master_is_believed(void **state)
+TEST(a_new_sentinel_that_announces_the_end_of_our_master_is_believed)
 {
-    (void)state;
     sentinels_build(1, "all");
     dns_join(ONE_NAME);
     struct call *holder = holder_in(0, RENEWED);
@@ -256,9 +244,8 @@ static void a_new_sentinel_that_announces_the_end_of_our_master_is_believed(void
 }
 
 /* It might lack the right, so it asks only when more addresses have voted than sentinels exist. */
-static void a_user_with_a_name_asks_for_ids_only_with_a_reason(void **state)
+TEST(a_user_with_a_name_asks_for_ids_only_with_a_reason)
 {
-    (void)state;
     for (int has_twin = 0; has_twin < 2; has_twin++) {
         sentinels_build(3, "all");
         the_world.user = "app";
@@ -275,9 +262,8 @@ static void a_user_with_a_name_asks_for_ids_only_with_a_reason(void **state)
 }
 
 /* The sentinels listen on both families, or on IPv4 alone. */
-static void only_one_family_of_a_name_is_used(void **state)
+TEST(only_one_family_of_a_name_is_used)
 {
-    (void)state;
     for (int refuses = 0; refuses < 2; refuses++) {
         sentinels_build(3, "all");
         for (int i = S3; i <= S5; i++) {
@@ -296,9 +282,8 @@ static void only_one_family_of_a_name_is_used(void **state)
     }
 }
 
-static void the_other_family_is_tried_when_the_first_fails(void **state)
+TEST(the_other_family_is_tried_when_the_first_fails)
 {
-    (void)state;
     sentinels_build(3, "all");
     for (int i = S3; i <= S5; i++) {
         dns.second_family[i] = AF_INET6;
@@ -314,9 +299,8 @@ static void the_other_family_is_tried_when_the_first_fails(void **state)
     pods_end();
 }
 
-static void a_sentinel_that_joins_the_name_is_heard(void **state)
+TEST(a_sentinel_that_joins_the_name_is_heard)
 {
-    (void)state;
     for (int before = 1; before <= 3; before++) {
         sentinels_build(before + 1, "all");
         int newcomer = S3 + before;
@@ -335,9 +319,8 @@ static void a_sentinel_that_joins_the_name_is_heard(void **state)
 
 /* More pods come and go than the factory has room for. Their old addresses are not dialled. */
 /* Its pod was being replaced when the program made its last call. */
-static void an_idle_program_hears_a_sentinel_that_has_joined_the_name(void **state)
+TEST(an_idle_program_hears_a_sentinel_that_has_joined_the_name)
 {
-    (void)state;
     sentinels_build(3, "all");
     server_at(S5)->name = NO_NAME;
     dns.takes_ms = 50;
@@ -351,9 +334,8 @@ static void an_idle_program_hears_a_sentinel_that_has_joined_the_name(void **sta
     pods_end();
 }
 
-static void no_call_waits_for_the_name_of_sentinels_that_are_all_heard(void **state)
+TEST(no_call_waits_for_the_name_of_sentinels_that_are_all_heard)
 {
-    (void)state;
     sentinels_build(3, "all");
     dns_join(ONE_NAME);
     warm_up();
@@ -364,9 +346,8 @@ static void no_call_waits_for_the_name_of_sentinels_that_are_all_heard(void **st
     pods_end();
 }
 
-static void sentinels_are_replaced_one_by_one(void **state)
+TEST(sentinels_are_replaced_one_by_one)
 {
-    (void)state;
     sentinels_build(9, NO_NAME);
     server_at(S3)->name = server_at(S4)->name = server_at(S5)->name = "all";
     dns_join(ONE_NAME);
@@ -390,9 +371,8 @@ static void sentinels_are_replaced_one_by_one(void **state)
 }
 
 /* The program is idle meanwhile, and the old addresses refuse or are black holes. */
-static void one_attempt_suffices_after_all_sentinels_were_replaced(void **state)
+TEST(one_attempt_suffices_after_all_sentinels_were_replaced)
 {
-    (void)state;
     for (int is_silent = 0; is_silent < 2; is_silent++) {
         sentinels_build(6, NO_NAME);
         server_at(S3)->name = server_at(S4)->name = server_at(S5)->name = "all";
@@ -415,9 +395,8 @@ static void one_attempt_suffices_after_all_sentinels_were_replaced(void **state)
 }
 
 /* The second name must not go without a sentinel. */
-static void names_may_have_more_sentinels_than_there_is_room_for(void **state)
+TEST(names_may_have_more_sentinels_than_there_is_room_for)
 {
-    (void)state;
     sentinels_build(9, "all");
     int last = the_world.server_count - 1;
     server_at(last)->name = "last";
@@ -432,9 +411,8 @@ static void names_may_have_more_sentinels_than_there_is_room_for(void **state)
 
 /* ---------------------------------------------------------------------- a useless first address */
 
-static void a_useless_first_sentinel_does_not_hide_the_others(void **state)
+TEST(a_useless_first_sentinel_does_not_hide_the_others)
 {
-    (void)state;
     for (int flaw = 0; flaw < FLAWS; flaw++) {
         sentinels_build(3, "all");
         spoil(S3, flaw);
@@ -446,9 +424,8 @@ static void a_useless_first_sentinel_does_not_hide_the_others(void **state)
 }
 
 /* One or two addresses are useless. Later connections begin with the one that worked. */
-static void a_useless_first_server_does_not_hide_the_last(void **state)
+TEST(a_useless_first_server_does_not_hide_the_last)
 {
-    (void)state;
     for (int i = 0; i < 2 * IS_OTHER_KIND; i++) {
         int good = 1 + i % 2;
         pods_build(good + 1, good + 1);
@@ -468,9 +445,8 @@ static void a_useless_first_server_does_not_hide_the_last(void **state)
     }
 }
 
-static void several_frozen_servers_leave_time_for_the_last(void **state)
+TEST(several_frozen_servers_leave_time_for_the_last)
 {
-    (void)state;
     pods_build(5, 5);
     for (int server = 0; server < 4; server++) {
         several_stop(server);
@@ -481,9 +457,8 @@ static void several_frozen_servers_leave_time_for_the_last(void **state)
     pods_end();
 }
 
-static void a_sentinel_at_the_first_address_does_not_hide_the_server(void **state)
+TEST(a_sentinel_at_the_first_address_does_not_hide_the_server)
 {
-    (void)state;
     pods_build(2, 2);
     spoil(0, IS_OTHER_KIND);
     dns_join("redis://db");
@@ -492,9 +467,8 @@ static void a_sentinel_at_the_first_address_does_not_hide_the_server(void **stat
     pods_end();
 }
 
-static void a_name_with_only_useless_addresses_causes_no_busy_loop(void **state)
+TEST(a_name_with_only_useless_addresses_causes_no_busy_loop)
 {
-    (void)state;
     for (int flaw = 0; flaw < IS_NO_REDIS; flaw++) {
         pods_build(3, 3);
         for (int server = 0; server < 3; server++) {
@@ -513,9 +487,8 @@ static void a_name_with_only_useless_addresses_causes_no_busy_loop(void **state)
 }
 
 /* A real server answers INFO and AUTH while it loads its data. */
-static void a_first_server_that_only_refuses_locks_is_left(void **state)
+TEST(a_first_server_that_only_refuses_locks_is_left)
 {
-    (void)state;
     pods_build(2, 2);
     several_answer(0, DLOCKI_COMMAND_PING, SAYS_LATER)->times = 0;
     several_answer(0, ASK, SAYS_LATER)->times = 0;
@@ -525,9 +498,8 @@ static void a_first_server_that_only_refuses_locks_is_left(void **state)
     pods_end();
 }
 
-static void a_first_server_that_refuses_the_login_is_left(void **state)
+TEST(a_first_server_that_refuses_the_login_is_left)
 {
-    (void)state;
     for (int all_refuse = 0; all_refuse < 2; all_refuse++) {
         pods_build(2, 2);
         server_at(0)->password = "another";
@@ -544,9 +516,8 @@ static void a_first_server_that_refuses_the_login_is_left(void **state)
     }
 }
 
-static void a_server_that_freezes_later_is_left(void **state)
+TEST(a_server_that_freezes_later_is_left)
 {
-    (void)state;
     pods_build(2, 2);
     dns_join("redis://db");
     warm_up();
@@ -557,9 +528,8 @@ static void a_server_that_freezes_later_is_left(void **state)
 }
 
 /* Each takes longer than its share of the time, and less than the whole. */
-static void slow_servers_are_not_taken_for_frozen_ones(void **state)
+TEST(slow_servers_are_not_taken_for_frozen_ones)
 {
-    (void)state;
     for (int addresses = 2; addresses <= 4; addresses++) {
         pods_build(addresses, addresses);
         the_world.latency_ms = 300;
@@ -572,9 +542,8 @@ static void slow_servers_are_not_taken_for_frozen_ones(void **state)
 }
 
 /* Each server takes most of the timeout for its first reply, as for a check of the login. */
-static void a_slow_login_is_no_reason_to_skip_an_address(void **state)
+TEST(a_slow_login_is_no_reason_to_skip_an_address)
 {
-    (void)state;
     for (int addresses = 1; addresses <= 8; addresses++) {
         pods_build(addresses, addresses);
         for (int server = 0; server < addresses; server++) {
@@ -588,9 +557,8 @@ static void a_slow_login_is_no_reason_to_skip_an_address(void **state)
 }
 
 /* Only silence is a reason for haste, and only for that attempt. */
-static void a_slow_login_after_a_useless_address_gets_its_time(void **state)
+TEST(a_slow_login_after_a_useless_address_gets_its_time)
 {
-    (void)state;
     for (int is_frozen = 0; is_frozen < 2; is_frozen++) {
         pods_build(4, 4);
         spoil(0, is_frozen ? IS_FROZEN : IS_LOADING);
@@ -608,9 +576,8 @@ static void a_slow_login_after_a_useless_address_gets_its_time(void **state)
 }
 
 /* The first call gives up before the next address is tried. */
-static void a_slow_login_long_after_a_silent_address_gets_its_time(void **state)
+TEST(a_slow_login_long_after_a_silent_address_gets_its_time)
 {
-    (void)state;
     pods_build(4, 4);
     spoil(0, IS_FROZEN);
     dns_join("redis://db");
@@ -623,9 +590,8 @@ static void a_slow_login_long_after_a_silent_address_gets_its_time(void **state)
     pods_end();
 }
 
-static void fail_open_applies_if_all_addresses_are_frozen(void **state)
+TEST(fail_open_applies_if_all_addresses_are_frozen)
 {
-    (void)state;
     pods_build(3, 3);
     the_world.stopped = true;
     dns_join("redis://db");
@@ -636,9 +602,8 @@ static void fail_open_applies_if_all_addresses_are_frozen(void **state)
     pods_end();
 }
 
-static void a_useless_first_address_of_a_quorum_member_is_left(void **state)
+TEST(a_useless_first_address_of_a_quorum_member_is_left)
 {
-    (void)state;
     for (int flaw = 0; flaw < FLAWS; flaw++) {
         pods_build(4, 2);
         spoil(0, flaw);
@@ -650,9 +615,8 @@ static void a_useless_first_address_of_a_quorum_member_is_left(void **state)
     }
 }
 
-static void a_member_of_a_quorum_has_one_vote(void **state)
+TEST(a_member_of_a_quorum_has_one_vote)
 {
-    (void)state;
     pods_build(5, 3);
     several_kill(3);
     several_kill(4);
@@ -672,9 +636,8 @@ static void seeds_begin(void)
     dns_join("redis+cluster://db");
 }
 
-static void a_useless_first_seed_does_not_hide_the_cluster(void **state)
+TEST(a_useless_first_seed_does_not_hide_the_cluster)
 {
-    (void)state;
     for (int flaw = 0; flaw < IS_OTHER_KIND; flaw++) {
         seeds_begin();
         spoil(SEED, flaw);
@@ -684,11 +647,10 @@ static void a_useless_first_seed_does_not_hide_the_cluster(void **state)
     }
 }
 
-static void a_first_seed_with_an_empty_map_does_not_hide_the_cluster(void **state)
+TEST(a_first_seed_with_an_empty_map_does_not_hide_the_cluster)
 {
     static struct model_node lone = {NULL, "lone", 6379, GHOST "0000", NULL};
     static const struct model_cluster empty = {&lone, 1, NULL, 0, true};
-    (void)state;
     seeds_begin();
     lone.model = server_at(SEED)->model;
     world_switches(on(SEED))->cluster = &empty;
@@ -698,9 +660,8 @@ static void a_first_seed_with_an_empty_map_does_not_hide_the_cluster(void **stat
 }
 
 /* A client that began with the other address would lock in the cluster. */
-static void a_plain_server_at_the_first_address_does_not_hide_the_cluster(void **state)
+TEST(a_plain_server_at_the_first_address_does_not_hide_the_cluster)
 {
-    (void)state;
     seeds_begin();
     world_switches(on(SEED))->cluster = NULL;
 
@@ -717,9 +678,8 @@ static void sentinels_forget(void)
     }
 }
 
-static void sentinels_that_briefly_know_no_master_do_not_end_a_standby(void **state)
+TEST(sentinels_that_briefly_know_no_master_do_not_end_a_standby)
 {
-    (void)state;
     sentinels_build(3, NULL);
     ghost_hold(on(MASTER), "k", AGES);
     dns_join("redis+sentinel://s3,s4,s5/led");
@@ -741,9 +701,8 @@ static void sentinels_that_briefly_know_no_master_do_not_end_a_standby(void **st
 }
 
 /* The master rejects one write, while no sentinel can say where to connect instead. */
-static void a_connection_is_not_given_up_before_a_master_is_found(void **state)
+TEST(a_connection_is_not_given_up_before_a_master_is_found)
 {
-    (void)state;
     sentinels_build(1, "all");
     dns_join(ONE_NAME);
     struct call *holder = holder_in(0, RENEWED);
@@ -756,9 +715,8 @@ static void a_connection_is_not_given_up_before_a_master_is_found(void **state)
 }
 
 /* Otherwise each attempt would fail at the old master before the distant sentinel has replied. */
-static void without_a_holder_the_next_attempt_waits_for_the_search(void **state)
+TEST(without_a_holder_the_next_attempt_waits_for_the_search)
 {
-    (void)state;
     sentinels_build(1, "all");
     dns_join(ONE_NAME);
     warm_up();
@@ -771,9 +729,8 @@ static void without_a_holder_the_next_attempt_waits_for_the_search(void **state)
     pods_end();
 }
 
-static void a_master_that_no_sentinel_ever_knew_is_refused(void **state)
+TEST(a_master_that_no_sentinel_ever_knew_is_refused)
 {
-    (void)state;
     sentinels_build(3, "all");
     sentinels_forget();
     dns_join(ONE_NAME);
@@ -785,11 +742,10 @@ static void a_master_that_no_sentinel_ever_knew_is_refused(void **state)
 
 /* Node 0 was cut off before it heard of its replica, node 2, which then took over. The maps of the
  * two sides share only the id of node 1. Any of the nodes may reply first. */
-static void a_node_that_was_cut_off_makes_no_strangers(void **state)
+TEST(a_node_that_was_cut_off_makes_no_strangers)
 {
     static struct model_slots old_slots[2];
     static struct model_cluster old_view;
-    (void)state;
     for (int first = 0; first < 3; first++) {
         cluster_build(2, 0, 3);
         memcpy(old_slots, cluster.slots, sizeof old_slots);
@@ -809,51 +765,5 @@ static void a_node_that_was_cut_off_makes_no_strangers(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_sentinel_of_a_name_has_a_vote),
-        cmocka_unit_test(the_announcement_of_any_sentinel_is_heard),
-        cmocka_unit_test(a_sentinel_with_two_addresses_has_one_vote),
-        cmocka_unit_test(a_sentinel_with_two_names_has_one_vote),
-        cmocka_unit_test(a_sentinel_without_an_id_does_not_hide_those_of_others),
-        cmocka_unit_test(a_sentinel_that_has_moved_has_one_vote_without_ids),
-        cmocka_unit_test(an_announcement_counts_whichever_connection_has_brought_it),
-        cmocka_unit_test(a_master_is_checked_although_its_only_voter_has_gone),
-        cmocka_unit_test(a_master_is_checked_although_its_only_voter_was_replaced),
-        cmocka_unit_test(old_votes_do_not_lead_back_to_a_replaced_master),
-        cmocka_unit_test(a_silent_address_that_has_left_the_name_is_not_counted),
-        cmocka_unit_test(a_new_sentinel_that_announces_the_end_of_our_master_is_believed),
-        cmocka_unit_test(a_user_with_a_name_asks_for_ids_only_with_a_reason),
-        cmocka_unit_test(only_one_family_of_a_name_is_used),
-        cmocka_unit_test(the_other_family_is_tried_when_the_first_fails),
-        cmocka_unit_test(a_sentinel_that_joins_the_name_is_heard),
-        cmocka_unit_test(an_idle_program_hears_a_sentinel_that_has_joined_the_name),
-        cmocka_unit_test(no_call_waits_for_the_name_of_sentinels_that_are_all_heard),
-        cmocka_unit_test(sentinels_are_replaced_one_by_one),
-        cmocka_unit_test(one_attempt_suffices_after_all_sentinels_were_replaced),
-        cmocka_unit_test(names_may_have_more_sentinels_than_there_is_room_for),
-        cmocka_unit_test(a_useless_first_sentinel_does_not_hide_the_others),
-        cmocka_unit_test(a_useless_first_server_does_not_hide_the_last),
-        cmocka_unit_test(several_frozen_servers_leave_time_for_the_last),
-        cmocka_unit_test(a_sentinel_at_the_first_address_does_not_hide_the_server),
-        cmocka_unit_test(a_name_with_only_useless_addresses_causes_no_busy_loop),
-        cmocka_unit_test(a_first_server_that_only_refuses_locks_is_left),
-        cmocka_unit_test(a_first_server_that_refuses_the_login_is_left),
-        cmocka_unit_test(a_server_that_freezes_later_is_left),
-        cmocka_unit_test(slow_servers_are_not_taken_for_frozen_ones),
-        cmocka_unit_test(a_slow_login_is_no_reason_to_skip_an_address),
-        cmocka_unit_test(a_slow_login_after_a_useless_address_gets_its_time),
-        cmocka_unit_test(a_slow_login_long_after_a_silent_address_gets_its_time),
-        cmocka_unit_test(fail_open_applies_if_all_addresses_are_frozen),
-        cmocka_unit_test(a_useless_first_address_of_a_quorum_member_is_left),
-        cmocka_unit_test(a_member_of_a_quorum_has_one_vote),
-        cmocka_unit_test(a_useless_first_seed_does_not_hide_the_cluster),
-        cmocka_unit_test(a_first_seed_with_an_empty_map_does_not_hide_the_cluster),
-        cmocka_unit_test(a_plain_server_at_the_first_address_does_not_hide_the_cluster),
-        cmocka_unit_test(sentinels_that_briefly_know_no_master_do_not_end_a_standby),
-        cmocka_unit_test(a_connection_is_not_given_up_before_a_master_is_found),
-        cmocka_unit_test(without_a_holder_the_next_attempt_waits_for_the_search),
-        cmocka_unit_test(a_master_that_no_sentinel_ever_knew_is_refused),
-        cmocka_unit_test(a_node_that_was_cut_off_makes_no_strangers),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

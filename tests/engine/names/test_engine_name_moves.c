@@ -37,9 +37,8 @@ static void moves_within(int64_t span_ms, int64_t pause_ms)
 
 /* ----------------------------------------------------------------------------- a name has moved */
 
-static void a_busy_client_leaves_an_old_server_that_stays_writable(void **state)
+TEST(a_busy_client_leaves_an_old_server_that_stays_writable)
 {
-    (void)state;
     for (int64_t takes_ms = 0; takes_ms <= 3000; takes_ms += 1500) {
         begin();
         dns.takes_ms = takes_ms;
@@ -53,9 +52,8 @@ static void a_busy_client_leaves_an_old_server_that_stays_writable(void **state)
 }
 
 /* Its first call starts the lookup, and has ended before the answer comes. */
-static void a_client_that_seldom_calls_leaves_it_too(void **state)
+TEST(a_client_that_seldom_calls_leaves_it_too)
 {
-    (void)state;
     begin();
     dns.takes_ms = 100;
     name_moves(OLD, NEW);
@@ -67,9 +65,8 @@ static void a_client_that_seldom_calls_leaves_it_too(void **state)
 }
 
 /* Its next renewal would be much later. */
-static void a_holder_learns_whether_the_new_server_has_its_lock(void **state)
+TEST(a_holder_learns_whether_the_new_server_has_its_lock)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         const bool has_data = i % 2 == 1;
         const dlock_options options = {.expiry_ms = AGES, .auto_renew = i < 2};
@@ -88,9 +85,8 @@ static void a_holder_learns_whether_the_new_server_has_its_lock(void **state)
     }
 }
 
-static void a_waiter_queues_and_listens_at_the_new_server(void **state)
+TEST(a_waiter_queues_and_listens_at_the_new_server)
 {
-    (void)state;
     begin();
     ghost_hold(on(OLD), "k", AGES);
     ghost_hold(on(NEW), "k", AGES);
@@ -109,9 +105,8 @@ static void a_waiter_queues_and_listens_at_the_new_server(void **state)
 
 /* The inbox is still at the old server when that hands the lock over. A short lease is granted in
  * full, so no extend follows. The new server may fail right after the scout has seen it work. */
-static void a_waiter_takes_no_lock_from_the_server_that_it_has_left(void **state)
+TEST(a_waiter_takes_no_lock_from_the_server_that_it_has_left)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         dlock_options options = {.expiry_ms = i % 2 == 0 ? LEASE : 4000, .wait_ms = AGES};
         begin();
@@ -133,9 +128,8 @@ static void a_waiter_takes_no_lock_from_the_server_that_it_has_left(void **state
     }
 }
 
-static void a_member_of_a_quorum_is_followed(void **state)
+TEST(a_member_of_a_quorum_is_followed)
 {
-    (void)state;
     pods_build(4, 0);
     dns_join("redis://s0 redis://s1 redis://s2");
     warm_up();
@@ -147,12 +141,11 @@ static void a_member_of_a_quorum_is_followed(void **state)
     pods_end();
 }
 
-static void a_node_of_a_cluster_is_followed(void **state)
+TEST(a_node_of_a_cluster_is_followed)
 {
     static struct model_node old_nodes[MASTERS];
     static struct model_slots old_slots[MASTERS];
     static const struct model_cluster old_view = {old_nodes, MASTERS, old_slots, MASTERS, false};
-    (void)state;
     cluster_begin(0);
     the_world.judge = NULL;
     dns_reset();
@@ -175,9 +168,8 @@ static void a_node_of_a_cluster_is_followed(void **state)
     pods_end();
 }
 
-static void a_sentinel_is_followed(void **state)
+TEST(a_sentinel_is_followed)
 {
-    (void)state;
     sentinels_build(4, NULL);
     dns_join("redis+sentinel://s3,s4,s5/led");
     struct call *holder = holder_in(0, RENEWED);
@@ -193,9 +185,8 @@ static void a_sentinel_is_followed(void **state)
 }
 
 /* A pod that is not ready drops out of a name for several, and may still be the master. */
-static void an_address_may_be_missing_for_a_while(void **state)
+TEST(an_address_may_be_missing_for_a_while)
 {
-    (void)state;
     pods_build(2, 2);
     dns_join("redis://db");
     warm_up();
@@ -215,11 +206,10 @@ static void an_address_may_be_missing_for_a_while(void **state)
 
 /* ----------------------------------------------------------------------------- what it may cost */
 
-static void an_idle_factory_asks_nothing_and_sets_no_timer(void **state)
+TEST(an_idle_factory_asks_nothing_and_sets_no_timer)
 {
     static const char *const urls[] = {"redis://10.0.0.1 redis://10.0.0.2 redis://db", "redis://db",
                                        "redis+sentinel://all/led"};
-    (void)state;
     for (size_t i = 0; i < 2 * COUNT(urls); i++) {
         sentinels_build(3, "all");
         server_at(FOREIGN)->name = "db";
@@ -243,9 +233,8 @@ static void an_idle_factory_asks_nothing_and_sets_no_timer(void **state)
     }
 }
 
-static void a_holder_looks_its_name_up_every_five_seconds(void **state)
+TEST(a_holder_looks_its_name_up_every_five_seconds)
 {
-    (void)state;
     for (int fails = 0; fails < 2; fails++) {
         begin();
         dns.fails = fails;
@@ -260,9 +249,8 @@ static void a_holder_looks_its_name_up_every_five_seconds(void **state)
     }
 }
 
-static void an_unconfirmed_connection_causes_no_busy_loop(void **state)
+TEST(an_unconfirmed_connection_causes_no_busy_loop)
 {
-    (void)state;
     begin();
     dns.fails = true;
     pod_moves(OLD, NEW);
@@ -278,10 +266,9 @@ static void an_unconfirmed_connection_causes_no_busy_loop(void **state)
 }
 
 /* The lookups fail, are slow, or hang. */
-static void no_acquire_on_a_confirmed_connection_waits_for_a_lookup(void **state)
+TEST(no_acquire_on_a_confirmed_connection_waits_for_a_lookup)
 {
     static const int64_t takes_ms[] = {0, 3000, HANGS};
-    (void)state;
     for (size_t i = 0; i < COUNT(takes_ms); i++) {
         pods_build(1, 1);
         world_switches(on(OLD))->no_info = true;
@@ -300,11 +287,10 @@ static void no_acquire_on_a_confirmed_connection_waits_for_a_lookup(void **state
     }
 }
 
-static void an_address_and_localhost_are_not_looked_up_again(void **state)
+TEST(an_address_and_localhost_are_not_looked_up_again)
 {
     static const char *const urls[] = {"redis://10.0.0.1", "redis://[fd00::1]", "redis://localhost",
                                        "redis://LocalHost"};
-    (void)state;
     for (size_t i = 0; i < COUNT(urls); i++) {
         pods_build(1, 0);
         server_at(OLD)->name = NULL;
@@ -318,9 +304,8 @@ static void an_address_and_localhost_are_not_looked_up_again(void **state)
 }
 
 /* Such a lookup would block a call or a renewal. */
-static void without_threads_a_name_is_not_looked_up_again(void **state)
+TEST(without_threads_a_name_is_not_looked_up_again)
 {
-    (void)state;
     pods_build(1, 1);
     dns_join_without_threads("redis://db");
     holder_in(0, &(dlock_options){.expiry_ms = AGES, .auto_renew = true});
@@ -349,9 +334,8 @@ static void balancer_begin(int factories, int64_t latency_ms)
     }
 }
 
-static void a_rotating_name_costs_no_lock(void **state)
+TEST(a_rotating_name_costs_no_lock)
 {
-    (void)state;
     for (int64_t latency_ms = 1; latency_ms < 100; latency_ms *= 7) {
         balancer_begin(1, latency_ms);
         dlock_options brief = {.expiry_ms = 1000, .auto_renew = true};
@@ -372,10 +356,9 @@ static void dials_are_used_up(void)
 }
 
 /* The scout ends when the limit on connections allows no new one for longer than the lease. */
-static void a_holder_stays_at_the_old_address_until_it_may_connect(void **state)
+TEST(a_holder_stays_at_the_old_address_until_it_may_connect)
 {
     const dlock_options brief = {.expiry_ms = 300, .auto_renew = true};
-    (void)state;
     pods_build(2, 1);
     dns_join("redis://db");
     struct call *holder = crowd_take(&the_crowd, 0, "k", &brief);
@@ -391,10 +374,9 @@ static void a_holder_stays_at_the_old_address_until_it_may_connect(void **state)
 }
 
 /* This call has no timer of its own that would wake the factory. */
-static void an_acquire_goes_to_the_new_address_as_soon_as_it_may_connect(void **state)
+TEST(an_acquire_goes_to_the_new_address_as_soon_as_it_may_connect)
 {
     const dlock_options endless = {.expiry_ms = LEASE, .wait_ms = DLOCK_FOREVER};
-    (void)state;
     pods_build(2, 1);
     dns_join("redis://db");
     warm_up();
@@ -413,9 +395,8 @@ static void an_acquire_goes_to_the_new_address_as_soon_as_it_may_connect(void **
 }
 
 /* Some command is under way whenever an answer comes. */
-static void a_rotating_name_fails_no_call(void **state)
+TEST(a_rotating_name_fails_no_call)
 {
-    (void)state;
     for (int64_t takes_ms = 0; takes_ms < 200; takes_ms += 45) {
         balancer_begin(1, 40);
         dns.takes_ms = takes_ms;
@@ -429,9 +410,8 @@ static void a_rotating_name_fails_no_call(void **state)
 }
 
 /* The holder releases at each moment around the lookups of three waiters. */
-static void a_rotating_name_costs_no_place_in_the_queue(void **state)
+TEST(a_rotating_name_costs_no_place_in_the_queue)
 {
-    (void)state;
     for (int64_t held_ms = 4700; held_ms < 5200; held_ms += 13) {
         struct call *waiters[3];
         balancer_begin(3, 10);
@@ -453,9 +433,8 @@ static void a_rotating_name_costs_no_place_in_the_queue(void **state)
 }
 
 /* Its command connection is at the new address already, and that leads to the same server. */
-static void a_waiter_keeps_its_inbox_at_an_address_that_the_name_has_left(void **state)
+TEST(a_waiter_keeps_its_inbox_at_an_address_that_the_name_has_left)
 {
-    (void)state;
     balancer_begin(1, 1);
     dns.rotates = false;
     dns.has_only_second = true;
@@ -472,9 +451,8 @@ static void a_waiter_keeps_its_inbox_at_an_address_that_the_name_has_left(void *
 }
 
 /* A Service in front of three sentinels. */
-static void a_rotating_name_of_sentinels_costs_no_lock(void **state)
+TEST(a_rotating_name_of_sentinels_costs_no_lock)
 {
-    (void)state;
     sentinels_build(3, "all");
     dns.rotates = true;
     dns_join("redis+sentinel://all/led");
@@ -492,9 +470,8 @@ static void a_rotating_name_of_sentinels_costs_no_lock(void **state)
 }
 
 /* One member has a rotating name, and another one is down. */
-static void a_rotating_name_in_a_quorum_fails_no_call(void **state)
+TEST(a_rotating_name_in_a_quorum_fails_no_call)
 {
-    (void)state;
     pods_build(3, 0);
     the_world.latency_ms = 20;
     dns.second_family[0] = AF_INET;
@@ -510,30 +487,5 @@ static void a_rotating_name_in_a_quorum_fails_no_call(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_busy_client_leaves_an_old_server_that_stays_writable),
-        cmocka_unit_test(a_client_that_seldom_calls_leaves_it_too),
-        cmocka_unit_test(a_holder_learns_whether_the_new_server_has_its_lock),
-        cmocka_unit_test(a_waiter_queues_and_listens_at_the_new_server),
-        cmocka_unit_test(a_waiter_takes_no_lock_from_the_server_that_it_has_left),
-        cmocka_unit_test(a_member_of_a_quorum_is_followed),
-        cmocka_unit_test(a_node_of_a_cluster_is_followed),
-        cmocka_unit_test(a_sentinel_is_followed),
-        cmocka_unit_test(an_address_may_be_missing_for_a_while),
-        cmocka_unit_test(an_idle_factory_asks_nothing_and_sets_no_timer),
-        cmocka_unit_test(a_holder_looks_its_name_up_every_five_seconds),
-        cmocka_unit_test(an_unconfirmed_connection_causes_no_busy_loop),
-        cmocka_unit_test(no_acquire_on_a_confirmed_connection_waits_for_a_lookup),
-        cmocka_unit_test(an_address_and_localhost_are_not_looked_up_again),
-        cmocka_unit_test(without_threads_a_name_is_not_looked_up_again),
-        cmocka_unit_test(a_rotating_name_costs_no_lock),
-        cmocka_unit_test(a_holder_stays_at_the_old_address_until_it_may_connect),
-        cmocka_unit_test(an_acquire_goes_to_the_new_address_as_soon_as_it_may_connect),
-        cmocka_unit_test(a_rotating_name_fails_no_call),
-        cmocka_unit_test(a_rotating_name_costs_no_place_in_the_queue),
-        cmocka_unit_test(a_waiter_keeps_its_inbox_at_an_address_that_the_name_has_left),
-        cmocka_unit_test(a_rotating_name_of_sentinels_costs_no_lock),
-        cmocka_unit_test(a_rotating_name_in_a_quorum_fails_no_call),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

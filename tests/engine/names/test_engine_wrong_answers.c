@@ -53,9 +53,8 @@ static void run_unlogged(int64_t span_ms)
 
 /* -------------------------------------------------------------------------------------- holders */
 
-static void a_holder_keeps_its_lock_for_as_long_as_the_answers_are_wrong(void **state)
+TEST(a_holder_keeps_its_lock_for_as_long_as_the_answers_are_wrong)
 {
-    (void)state;
     for (int i = 0; i < 2 * WRONG_ANSWERS; i++) {
         const int flaw = i / 2;
         begin(flaw == LACKS_DATABASE ? "redis://db/3" : "redis://db");
@@ -74,9 +73,8 @@ static void a_holder_keeps_its_lock_for_as_long_as_the_answers_are_wrong(void **
 }
 
 /* Two caches disagree. */
-static void answers_that_are_often_wrong_cost_nothing(void **state)
+TEST(answers_that_are_often_wrong_cost_nothing)
 {
-    (void)state;
     dlock_factory *factory = begin("redis://db");
     struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
     spoil(NEW, REFUSES);
@@ -106,10 +104,9 @@ static dlock_factory *begin_without_scripts(void)
 #define PLAIN \
     (&(dlock_options){.expiry_ms = 600, .auto_renew = true, .no_fence = true, .no_queue = true})
 
-static void a_holder_without_scripts_keeps_its_lock_too(void **state)
+TEST(a_holder_without_scripts_keeps_its_lock_too)
 {
     static const int flaws[] = {IS_REPLICA, IS_OTHER_KIND, HAS_OTHER_PASSWORD};
-    (void)state;
     for (size_t i = 0; i < COUNT(flaws); i++) {
         begin_without_scripts();
         struct call *holder = crowd_take(&the_crowd, 0, "k", PLAIN);
@@ -122,9 +119,8 @@ static void a_holder_without_scripts_keeps_its_lock_too(void **state)
 }
 
 /* A cut is not taken for a proxy that hangs up on the question. */
-static void a_replica_that_hangs_up_once_is_asked_again(void **state)
+TEST(a_replica_that_hangs_up_once_is_asked_again)
 {
-    (void)state;
     begin_without_scripts();
     struct call *holder = crowd_take(&the_crowd, 0, "k", PLAIN);
     answers_go_wrong(IS_REPLICA);
@@ -136,9 +132,8 @@ static void a_replica_that_hangs_up_once_is_asked_again(void **state)
     pods_end();
 }
 
-static void a_second_try_keeps_to_the_limit_on_connections(void **state)
+TEST(a_second_try_keeps_to_the_limit_on_connections)
 {
-    (void)state;
     dlock_factory *factory = begin("redis://db");
     holder_in(0, LONG);
     several_fault(NEW, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SELF);
@@ -154,9 +149,8 @@ static void a_second_try_keeps_to_the_limit_on_connections(void **state)
 }
 
 /* Its command connection was closed as idle, and no renewal is due. */
-static void an_inbox_alone_stays_too(void **state)
+TEST(an_inbox_alone_stays_too)
 {
-    (void)state;
     for (int is_wrong = 0; is_wrong < 2; is_wrong++) {
         begin("redis://db");
         holder_in(0, LONG);
@@ -172,11 +166,10 @@ static void an_inbox_alone_stays_too(void **state)
     }
 }
 
-static void the_program_hears_of_no_connection_of_the_scout(void **state)
+TEST(the_program_hears_of_no_connection_of_the_scout)
 {
     dlock_stats before;
     dlock_stats after;
-    (void)state;
     dlock_factory *factory = begin("redis://db");
     holder_in(0, LONG);
     dlock_stats_get(factory, &before);
@@ -190,9 +183,8 @@ static void the_program_hears_of_no_connection_of_the_scout(void **state)
 }
 
 /* Its lease is shorter than an acquire's wait for the scout. */
-static void a_renewal_never_waits_for_the_scout(void **state)
+TEST(a_renewal_never_waits_for_the_scout)
 {
-    (void)state;
     for (int64_t offset_ms = 0; offset_ms < 120; offset_ms += 10) {
         begin("redis://db");
         run(offset_ms);
@@ -206,9 +198,8 @@ static void a_renewal_never_waits_for_the_scout(void **state)
 }
 
 /* Here the connection breaks, so the client does meet the wrong server. */
-static void a_release_outlasts_a_wrong_server_that_wants_a_password(void **state)
+TEST(a_release_outlasts_a_wrong_server_that_wants_a_password)
 {
-    (void)state;
     begin("redis://db");
     struct call *holder = holder_in(0, LONG);
     answers_go_wrong(HAS_OTHER_PASSWORD);
@@ -223,10 +214,9 @@ static void a_release_outlasts_a_wrong_server_that_wants_a_password(void **state
 }
 
 /* Only the inbox meets the wrong server, or both connections do. */
-static void notifications_work_again_when_the_answers_are_right(void **state)
+TEST(notifications_work_again_when_the_answers_are_right)
 {
     static const int flaws[] = {IS_FROZEN, HAS_OTHER_PASSWORD, HAS_OTHER_PASSWORD};
-    (void)state;
     for (size_t i = 0; i < COUNT(flaws); i++) {
         begin("redis://db");
         holder_in(0, &(dlock_options){.expiry_ms = 3 * MINUTE, .auto_renew = true});
@@ -246,11 +236,10 @@ static void notifications_work_again_when_the_answers_are_right(void **state)
 }
 
 /* The second call ends before another connection may be begun. */
-static void a_refused_login_is_no_outage(void **state)
+TEST(a_refused_login_is_no_outage)
 {
     static const char *const urls[] = {"redis://db", "redis://:wrong@db"};
     const dlock_options hasty = {.expiry_ms = LEASE, .wait_ms = 50, .fail_open = true};
-    (void)state;
     for (size_t i = 0; i < COUNT(urls); i++) {
         pods_build(1, 1);
         server_at(OLD)->password = "right";
@@ -279,9 +268,8 @@ static void sentinels_begin(void)
     dns_join("redis+sentinel://s3,s4,s5/led");
 }
 
-static void no_busy_loop_while_no_master_is_known(void **state)
+TEST(no_busy_loop_while_no_master_is_known)
 {
-    (void)state;
     sentinels_begin();
     ghost_hold(on(MASTER), "k", AGES);
     ask_for(0, PATIENT);
@@ -302,9 +290,8 @@ static void no_busy_loop_while_no_master_is_known(void **state)
     pods_end();
 }
 
-static void a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move(void **state)
+TEST(a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move)
 {
-    (void)state;
     sentinels_begin();
     world_switches(on(FOREIGN))->watched = false;
     world_switches(on(FOREIGN))->no_info = true;
@@ -318,9 +305,8 @@ static void a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move(void *
 }
 
 /* The third member is down, so the lock needs both others. */
-static void another_member_of_the_quorum_is_no_reason_to_move(void **state)
+TEST(another_member_of_the_quorum_is_no_reason_to_move)
 {
-    (void)state;
     pods_build(3, 0);
     several_kill(THIRD);
     world_switches(on(NEW))->no_pubsub = true;   /* it would show our subscription */
@@ -335,9 +321,8 @@ static void another_member_of_the_quorum_is_no_reason_to_move(void **state)
     pods_end();
 }
 
-static void a_plain_server_is_no_reason_to_leave_a_node_of_a_cluster(void **state)
+TEST(a_plain_server_is_no_reason_to_leave_a_node_of_a_cluster)
 {
-    (void)state;
     cluster_begin(0);
     the_world.judge = NULL;
     dns_reset();
@@ -355,9 +340,8 @@ static void a_plain_server_is_no_reason_to_leave_a_node_of_a_cluster(void **stat
 
 /* ------------------------------------------------------------------------------------- acquires */
 
-static void a_busy_program_never_waits_for_a_wrong_address(void **state)
+TEST(a_busy_program_never_waits_for_a_wrong_address)
 {
-    (void)state;
     dlock_factory *factory = begin("redis://db");
     answers_go_wrong(IS_FROZEN);
 
@@ -370,9 +354,8 @@ static void a_busy_program_never_waits_for_a_wrong_address(void **state)
 }
 
 /* With fail_open, a call whose time ran out would go on without the lock. */
-static void a_seldom_call_waits_for_it_only_briefly(void **state)
+TEST(a_seldom_call_waits_for_it_only_briefly)
 {
-    (void)state;
     for (int64_t wait_ms = 0; wait_ms <= 100; wait_ms += 100) {
         const dlock_options options = {.expiry_ms = LEASE, .wait_ms = wait_ms, .fail_open = true};
         dlock_factory *factory = begin("redis://db");
@@ -394,9 +377,8 @@ static void a_seldom_call_waits_for_it_only_briefly(void **state)
 }
 
 /* The name may have moved to a server that works for the other clients. */
-static void after_30_s_the_old_connection_only_extends_and_releases(void **state)
+TEST(after_30_s_the_old_connection_only_extends_and_releases)
 {
-    (void)state;
     for (int flaw = 0; flaw < LACKS_DATABASE; flaw++) {
         begin("redis://db");
         struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
@@ -417,9 +399,8 @@ static void after_30_s_the_old_connection_only_extends_and_releases(void **state
     }
 }
 
-static void the_error_says_what_is_wrong_with_the_new_address(void **state)
+TEST(the_error_says_what_is_wrong_with_the_new_address)
 {
-    (void)state;
     begin("redis://db");
     holder_in(0, LONG);
     answers_go_wrong(HAS_OTHER_PASSWORD);
@@ -431,10 +412,9 @@ static void the_error_says_what_is_wrong_with_the_new_address(void **state)
 }
 
 /* The call's time ends while the scout is still waiting. */
-static void fail_open_does_not_apply_then(void **state)
+TEST(fail_open_does_not_apply_then)
 {
     const dlock_options hasty = {.expiry_ms = LEASE, .wait_ms = 100, .fail_open = true};
-    (void)state;
     begin("redis://db");
     crowd_take(&the_crowd, 0, "held", LONG);
     answers_go_wrong(IS_FROZEN);
@@ -447,9 +427,8 @@ static void fail_open_does_not_apply_then(void **state)
     pods_end();
 }
 
-static void a_waiter_is_then_handed_no_lock_by_the_old_server(void **state)
+TEST(a_waiter_is_then_handed_no_lock_by_the_old_server)
 {
-    (void)state;
     begin("redis://db");
     ghost_hold(on(OLD), "k", AGES);
     run(1000);   /* so that the waiter's regular asks fall between the lookups */
@@ -470,9 +449,8 @@ static void a_waiter_is_then_handed_no_lock_by_the_old_server(void **state)
 }
 
 /* The new inbox can subscribe at the replica, again and again. */
-static void a_waiter_then_causes_no_storm_of_renewals(void **state)
+TEST(a_waiter_then_causes_no_storm_of_renewals)
 {
-    (void)state;
     begin("redis://db");
     crowd_take(&the_crowd, 0, "held", LONG);
     ghost_hold(on(OLD), "k", AGES);
@@ -487,9 +465,8 @@ static void a_waiter_then_causes_no_storm_of_renewals(void **state)
 }
 
 /* The name returns, or its new address begins to work. No call waits for the regular lookup. */
-static void acquires_work_again_within_a_second(void **state)
+TEST(acquires_work_again_within_a_second)
 {
-    (void)state;
     for (int returns = 0; returns < 2; returns++) {
         begin("redis://db");
         crowd_take(&the_crowd, 0, "held", LONG);
@@ -520,9 +497,8 @@ static struct fault *server_is_full(bool hangs_up)
 }
 
 /* The server has room as soon as our old connection has ended. No call fails. */
-static void a_full_server_gets_the_connection_that_no_lock_needs(void **state)
+TEST(a_full_server_gets_the_connection_that_no_lock_needs)
 {
-    (void)state;
     for (int hangs_up = 0; hangs_up < 2; hangs_up++) {
         begin("redis://db");
         struct fault *full = server_is_full(hangs_up);
@@ -545,9 +521,8 @@ static void a_full_server_gets_the_connection_that_no_lock_needs(void **state)
 }
 
 /* Another client might get the free connection first. */
-static void a_holder_keeps_its_connection_to_a_full_server(void **state)
+TEST(a_holder_keeps_its_connection_to_a_full_server)
 {
-    (void)state;
     begin("redis://db");
     struct call *holder = crowd_take(&the_crowd, 0, "held", &(dlock_options){.expiry_ms = AGES});
     server_is_full(false);
@@ -563,9 +538,8 @@ static void a_holder_keeps_its_connection_to_a_full_server(void **state)
 }
 
 /* No renewal brings a redirection, so only another node can tell of the new master. */
-static void a_failover_of_a_cluster_is_still_noticed(void **state)
+TEST(a_failover_of_a_cluster_is_still_noticed)
 {
-    (void)state;
     cluster_begin(0);
     the_world.judge = NULL;
     dns_reset();
@@ -591,9 +565,8 @@ static void a_failover_of_a_cluster_is_still_noticed(void **state)
 
 /* ----------------------------------------------------------------- a name that really has moved */
 
-static void the_scout_tries_each_address(void **state)
+TEST(the_scout_tries_each_address)
 {
-    (void)state;
     for (int flaw = 0; flaw < LACKS_DATABASE; flaw++) {
         begin("redis://db");
         crowd_take(&the_crowd, 0, "held", LONG);
@@ -608,9 +581,8 @@ static void the_scout_tries_each_address(void **state)
 }
 
 /* Its timeouts would keep the scout at the wrong address for longer than that. */
-static void a_silent_wrong_address_does_not_delay_the_right_one(void **state)
+TEST(a_silent_wrong_address_does_not_delay_the_right_one)
 {
-    (void)state;
     pods_build(3, 1);
     dns_join("redis://db")->reply_timeout_ms = 20000;
     crowd_take(&the_crowd, 0, "held", LONG);
@@ -624,7 +596,7 @@ static void a_silent_wrong_address_does_not_delay_the_right_one(void **state)
 }
 
 /* Nothing drives the factory between its calls. The new server may be slow to connect to. */
-static void a_holder_that_seldom_extends_follows_a_move(void **state)
+TEST(a_holder_that_seldom_extends_follows_a_move)
 {
     static const struct {
         int64_t pause_ms, lookup_ms, connect_ms, within_ms;
@@ -633,7 +605,6 @@ static void a_holder_that_seldom_extends_follows_a_move(void **state)
                  {10000, 20, 0, 20100},
                  {10000, 400, 0, 30500},
                  {10000, 20, 500, 60000}};
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         dlock_factory *factory = begin("redis://db");
         dlock_lock lock = DLOCK_INIT;
@@ -655,9 +626,8 @@ static void a_holder_that_seldom_extends_follows_a_move(void **state)
 }
 
 /* The new server is slow, and has not worked for the first 30 s. */
-static void after_30_s_an_extend_waits_for_a_slow_scout(void **state)
+TEST(after_30_s_an_extend_waits_for_a_slow_scout)
 {
-    (void)state;
     dlock_factory *factory = begin("redis://db");
     dlock_lock lock = DLOCK_INIT;
     assert_yes(dlock_acquire(factory, &lock, "k", &(dlock_options){.expiry_ms = MINUTE}), &lock);
@@ -681,9 +651,8 @@ static void after_30_s_an_extend_waits_for_a_slow_scout(void **state)
 }
 
 /* In some rounds, a call ends at the moment at which the scout has connected. */
-static void a_scout_that_a_call_leaves_behind_does_not_time_out(void **state)
+TEST(a_scout_that_a_call_leaves_behind_does_not_time_out)
 {
-    (void)state;
     for (int64_t delay_ms = 0; delay_ms <= 2 * TRIP; delay_ms++) {
         dlock_factory *factory = begin("redis://db");
         server_at(NEW)->delay_ms = delay_ms;
@@ -703,9 +672,8 @@ static void a_scout_that_a_call_leaves_behind_does_not_time_out(void **state)
 }
 
 /* The last call has left a scout at a silent address, and the answers are right again since. */
-static void an_old_failure_of_the_scout_fails_no_call(void **state)
+TEST(an_old_failure_of_the_scout_fails_no_call)
 {
-    (void)state;
     for (int returns = 0; returns < 2; returns++) {
         const dlock_options hasty = {.expiry_ms = LEASE, .wait_ms = 100};
         dlock_factory *factory = begin("redis://db");
@@ -727,9 +695,8 @@ static void an_old_failure_of_the_scout_fails_no_call(void **state)
 }
 
 /* Only one answer has the new address. No command follows until the release. */
-static void the_address_that_the_scout_has_seen_is_dialled_at_once(void **state)
+TEST(the_address_that_the_scout_has_seen_is_dialled_at_once)
 {
-    (void)state;
     dlock_factory *factory = begin("redis://db");
     dlock_lock lock = DLOCK_INIT;
     assert_yes(dlock_acquire(factory, &lock, "held", &(dlock_options){.expiry_ms = AGES}), &lock);
@@ -749,9 +716,8 @@ static void the_address_that_the_scout_has_seen_is_dialled_at_once(void **state)
 
 /* A call ends with the move, and nothing drives the new connection until the release. If that
  * connection has ended by then, the release needs a right answer. */
-static void a_holder_can_use_the_connection_that_a_move_has_begun(void **state)
+TEST(a_holder_can_use_the_connection_that_a_move_has_begun)
 {
-    (void)state;
     for (int has_ended = 0; has_ended < 2; has_ended++) {
         dlock_factory *factory = begin("redis://db");
         dlock_lock lock = DLOCK_INIT;
@@ -781,9 +747,8 @@ static void a_holder_can_use_the_connection_that_a_move_has_begun(void **state)
 }
 
 /* By the time that the program calls again, the scout's address is another server's. */
-static void an_old_finding_needs_a_lookup(void **state)
+TEST(an_old_finding_needs_a_lookup)
 {
-    (void)state;
     for (int is_slow = 0; is_slow < 2; is_slow++) {
         dlock_factory *factory = begin("redis://db");
         name_moves(OLD, NEW);
@@ -806,9 +771,8 @@ static void an_old_finding_needs_a_lookup(void **state)
 }
 
 /* The move uses the last connection that the limit allows. The release must follow the login. */
-static void a_release_waits_for_the_new_connection(void **state)
+TEST(a_release_waits_for_the_new_connection)
 {
-    (void)state;
     pods_build(2, 1);
     server_at(OLD)->password = server_at(NEW)->password = "right";
     dlock_factory *factory = dns_join("redis://:right@db");
@@ -829,9 +793,8 @@ static void a_release_waits_for_the_new_connection(void **state)
     pods_end();
 }
 
-static void a_server_without_scripts_is_followed(void **state)
+TEST(a_server_without_scripts_is_followed)
 {
-    (void)state;
     begin_without_scripts();
     struct call *holder = crowd_take(&the_crowd, 0, "k", PLAIN);
     name_moves(OLD, NEW);
@@ -841,9 +804,8 @@ static void a_server_without_scripts_is_followed(void **state)
     pods_end();
 }
 
-static void a_node_that_redirects_works(void **state)
+TEST(a_node_that_redirects_works)
 {
-    (void)state;
     begin("redis://db");
     holder_in(0, LONG);
     several_answer(NEW, REQUEST_SCOUT_EXTEND, "-MOVED 7629 s2:6379\r\n");
@@ -854,9 +816,8 @@ static void a_node_that_redirects_works(void **state)
     pods_end();
 }
 
-static void a_proxy_that_rejects_the_questions_is_followed(void **state)
+TEST(a_proxy_that_rejects_the_questions_is_followed)
 {
-    (void)state;
     for (int hangs_up = 0; hangs_up < 2; hangs_up++) {
         begin("redis://db");
         crowd_take(&the_crowd, 0, "held", LONG);
@@ -873,9 +834,8 @@ static void a_proxy_that_rejects_the_questions_is_followed(void **state)
 }
 
 /* Neither a subscription nor a run id can show that it is another server. */
-static void a_user_with_few_rights_follows_as_soon(void **state)
+TEST(a_user_with_few_rights_follows_as_soon)
 {
-    (void)state;
     pods_build(2, 1);
     for (int server = OLD; server <= NEW; server++) {
         world_switches(on(server))->no_channels = true;
@@ -891,9 +851,8 @@ static void a_user_with_few_rights_follows_as_soon(void **state)
     pods_end();
 }
 
-static void a_holder_learns_of_a_second_move_at_once(void **state)
+TEST(a_holder_learns_of_a_second_move_at_once)
 {
-    (void)state;
     for (int no_info = 0; no_info < 2; no_info++) {
         pods_build(3, 1);
         for (int server = OLD; server <= THIRD; server++) {
@@ -946,9 +905,8 @@ static int extends_under_rotation(int lacks, bool is_busy)
     return extends;
 }
 
-static void a_rotating_name_causes_no_renewals(void **state)
+TEST(a_rotating_name_causes_no_renewals)
 {
-    (void)state;
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         assert_int_equal(extends_under_rotation(0, is_busy), 0);
         assert_int_equal(extends_under_rotation(INFO, is_busy), 0);
@@ -956,9 +914,8 @@ static void a_rotating_name_causes_no_renewals(void **state)
     }
 }
 
-static void it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized(void **state)
+TEST(it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized)
 {
-    (void)state;
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         assert_int_equal(extends_under_rotation(CHANNELS | INFO, is_busy), 2 * 10);
         assert_int_equal(extends_under_rotation(PUBSUB | INFO, is_busy), 2 * 10);
@@ -966,9 +923,8 @@ static void it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized(void 
 }
 
 /* Each try would be an entry in ACL LOG. The command connection stays at its address. */
-static void a_denied_channel_is_seldom_tried_at_any_address(void **state)
+TEST(a_denied_channel_is_seldom_tried_at_any_address)
 {
-    (void)state;
     for (int hangs_up = 0; hangs_up < 2; hangs_up++) {
         begin("redis://db");
         world_switches(on(OLD))->no_channels = true;
@@ -986,9 +942,8 @@ static void a_denied_channel_is_seldom_tried_at_any_address(void **state)
 }
 
 /* The old address has left a pool, and still works. */
-static void our_server_at_the_new_address_sets_no_limit_of_30_s(void **state)
+TEST(our_server_at_the_new_address_sets_no_limit_of_30_s)
 {
-    (void)state;
     dlock_factory *factory = begin("redis://db");
     crowd_take(&the_crowd, 0, "held", LONG);
     dns.second_family[OLD] = AF_INET;
@@ -1004,52 +959,5 @@ static void our_server_at_the_new_address_sets_no_limit_of_30_s(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_holder_keeps_its_lock_for_as_long_as_the_answers_are_wrong),
-        cmocka_unit_test(answers_that_are_often_wrong_cost_nothing),
-        cmocka_unit_test(a_holder_without_scripts_keeps_its_lock_too),
-        cmocka_unit_test(a_replica_that_hangs_up_once_is_asked_again),
-        cmocka_unit_test(a_second_try_keeps_to_the_limit_on_connections),
-        cmocka_unit_test(an_inbox_alone_stays_too),
-        cmocka_unit_test(the_program_hears_of_no_connection_of_the_scout),
-        cmocka_unit_test(a_renewal_never_waits_for_the_scout),
-        cmocka_unit_test(a_release_outlasts_a_wrong_server_that_wants_a_password),
-        cmocka_unit_test(notifications_work_again_when_the_answers_are_right),
-        cmocka_unit_test(a_refused_login_is_no_outage),
-        cmocka_unit_test(no_busy_loop_while_no_master_is_known),
-        cmocka_unit_test(a_master_that_the_sentinels_do_not_watch_is_no_reason_to_move),
-        cmocka_unit_test(another_member_of_the_quorum_is_no_reason_to_move),
-        cmocka_unit_test(a_plain_server_is_no_reason_to_leave_a_node_of_a_cluster),
-        cmocka_unit_test(a_busy_program_never_waits_for_a_wrong_address),
-        cmocka_unit_test(a_seldom_call_waits_for_it_only_briefly),
-        cmocka_unit_test(after_30_s_the_old_connection_only_extends_and_releases),
-        cmocka_unit_test(the_error_says_what_is_wrong_with_the_new_address),
-        cmocka_unit_test(fail_open_does_not_apply_then),
-        cmocka_unit_test(a_waiter_is_then_handed_no_lock_by_the_old_server),
-        cmocka_unit_test(a_waiter_then_causes_no_storm_of_renewals),
-        cmocka_unit_test(acquires_work_again_within_a_second),
-        cmocka_unit_test(a_full_server_gets_the_connection_that_no_lock_needs),
-        cmocka_unit_test(a_holder_keeps_its_connection_to_a_full_server),
-        cmocka_unit_test(a_failover_of_a_cluster_is_still_noticed),
-        cmocka_unit_test(the_scout_tries_each_address),
-        cmocka_unit_test(a_silent_wrong_address_does_not_delay_the_right_one),
-        cmocka_unit_test(a_holder_that_seldom_extends_follows_a_move),
-        cmocka_unit_test(after_30_s_an_extend_waits_for_a_slow_scout),
-        cmocka_unit_test(a_scout_that_a_call_leaves_behind_does_not_time_out),
-        cmocka_unit_test(an_old_failure_of_the_scout_fails_no_call),
-        cmocka_unit_test(the_address_that_the_scout_has_seen_is_dialled_at_once),
-        cmocka_unit_test(a_holder_can_use_the_connection_that_a_move_has_begun),
-        cmocka_unit_test(an_old_finding_needs_a_lookup),
-        cmocka_unit_test(a_release_waits_for_the_new_connection),
-        cmocka_unit_test(a_server_without_scripts_is_followed),
-        cmocka_unit_test(a_node_that_redirects_works),
-        cmocka_unit_test(a_proxy_that_rejects_the_questions_is_followed),
-        cmocka_unit_test(a_user_with_few_rights_follows_as_soon),
-        cmocka_unit_test(a_holder_learns_of_a_second_move_at_once),
-        cmocka_unit_test(a_rotating_name_causes_no_renewals),
-        cmocka_unit_test(it_causes_one_round_in_30_s_if_the_server_cannot_be_recognized),
-        cmocka_unit_test(a_denied_channel_is_seldom_tried_at_any_address),
-        cmocka_unit_test(our_server_at_the_new_address_sets_no_limit_of_30_s),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -52,18 +52,16 @@ static void independent_begin(const char *url)
 
 /* -------------------------------------------------------------------------------------- cluster */
 
-static void independent_servers_are_no_cluster(void **state)
+TEST(independent_servers_are_no_cluster)
 {
-    (void)state;
     independent_begin("redis+cluster://s0,s1,s2");
     assert_rejected(0, DLOCK_REFUSED, "in no cluster");
     assert_int_equal(seen_count(ASK), 0);
     servers_end();
 }
 
-static void an_announced_stranger_is_rejected_until_the_node_is_back(void **state)
+TEST(an_announced_stranger_is_rejected_until_the_node_is_back)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         cluster_begin(0);
         server_at(SEED)->latency_ms = 30;   /* the stranger would reply first */
@@ -78,9 +76,8 @@ static void an_announced_stranger_is_rejected_until_the_node_is_back(void **stat
     }
 }
 
-static void a_plain_url_trusts_no_other_node_before_it_has_the_map(void **state)
+TEST(a_plain_url_trusts_no_other_node_before_it_has_the_map)
 {
-    (void)state;
     cluster_begin(0);
     make_other_cluster(HOME);
     several_fault(SEED, FAULT_CLOSE_BEFORE, REQUEST_SLOTS);
@@ -89,9 +86,8 @@ static void a_plain_url_trusts_no_other_node_before_it_has_the_map(void **state)
     servers_end();
 }
 
-static void a_stranger_without_a_map_is_recognized_by_hello(void **state)
+TEST(a_stranger_without_a_map_is_recognized_by_hello)
 {
-    (void)state;
     for (int i = 0; i < 2; i++) {
         cluster_begin(1);
         hide_the_map();
@@ -106,9 +102,8 @@ static void a_stranger_without_a_map_is_recognized_by_hello(void **state)
     }
 }
 
-static void a_stranger_ends_an_outage_and_is_remembered_by_the_call(void **state)
+TEST(a_stranger_ends_an_outage_and_is_remembered_by_the_call)
 {
-    (void)state;
     cluster_begin(1);
     several_kill(HOME);
     assert_degrades();
@@ -128,18 +123,16 @@ static void a_stranger_ends_an_outage_and_is_remembered_by_the_call(void **state
     servers_end();
 }
 
-static void a_node_at_the_address_of_another_is_no_outage(void **state)
+TEST(a_node_at_the_address_of_another_is_no_outage)
 {
-    (void)state;
     cluster_begin(1);
     cluster.nodes[HOME].host = "s0";
     assert_rejected(HOME, DLOCK_UNREACHABLE, "to itself");
     servers_end();
 }
 
-static void hosts_of_two_clusters_grant_nothing_until_they_are_one(void **state)
+TEST(hosts_of_two_clusters_grant_nothing_until_they_are_one)
 {
-    (void)state;
     for (int i = 0; i < 2; i++) {
         cluster_begin(0);
         make_other_cluster(3);
@@ -153,9 +146,8 @@ static void hosts_of_two_clusters_grant_nothing_until_they_are_one(void **state)
     }
 }
 
-static void a_host_that_never_belonged_does_not_replace_a_dead_cluster(void **state)
+TEST(a_host_that_never_belonged_does_not_replace_a_dead_cluster)
 {
-    (void)state;
     cluster_build(1, 0, 2);
     make_other_cluster(1);
     several_kill(1);
@@ -167,9 +159,8 @@ static void a_host_that_never_belonged_does_not_replace_a_dead_cluster(void **st
     servers_end();
 }
 
-static void an_empty_node_in_the_url_does_not_hide_an_outage(void **state)
+TEST(an_empty_node_in_the_url_does_not_hide_an_outage)
 {
-    (void)state;
     for (int announced = 0; announced < 2; announced++) {
         cluster_build(1, announced, 2);
         several_answer(1, REQUEST_SLOTS, "*0\r\n")->times = 0;
@@ -183,9 +174,8 @@ static void an_empty_node_in_the_url_does_not_hide_an_outage(void **state)
     }
 }
 
-static void the_only_master_may_lose_its_replica(void **state)
+TEST(the_only_master_may_lose_its_replica)
 {
-    (void)state;
     cluster_build(1, 1, 2);
     dlock_factory *factory = join(NULL, NULL);
     works_again(factory, "k");
@@ -196,9 +186,8 @@ static void the_only_master_may_lose_its_replica(void **state)
     servers_end();
 }
 
-static void silent_hosts_cost_a_moment_each(void **state)
+TEST(silent_hosts_cost_a_moment_each)
 {
-    (void)state;
     for (int i = 0; i < 2; i++) {
         cluster_begin(0);
         for (int server = 3; server < 6; server++) {
@@ -215,9 +204,8 @@ static void silent_hosts_cost_a_moment_each(void **state)
     }
 }
 
-static void a_master_is_reached_although_the_table_of_members_is_full(void **state)
+TEST(a_master_is_reached_although_the_table_of_members_is_full)
 {
-    (void)state;
     static char map[32768];
     int length = snprintf(map, sizeof map, "*1\r\n*%d\r\n:0\r\n:0\r\n", DLOCKI_MEMBERS_MAX + 2);
     for (int i = 0; i < DLOCKI_MEMBERS_MAX; i++) {
@@ -231,9 +219,8 @@ static void a_master_is_reached_although_the_table_of_members_is_full(void **sta
     servers_end();
 }
 
-static void a_master_that_only_reads_because_its_cluster_is_down_is_left(void **state)
+TEST(a_master_that_only_reads_because_its_cluster_is_down_is_left)
 {
-    (void)state;
     dlock_factory *factory = cluster_begin(1);
     works_again(factory, "k");
     several_answer(HOME, ASK,
@@ -264,9 +251,8 @@ static struct model_switches *sentinel_begin(bool subscribed)
     return sentinel;
 }
 
-static void a_master_that_the_sentinels_do_not_watch_is_rejected(void **state)
+TEST(a_master_that_the_sentinels_do_not_watch_is_rejected)
 {
-    (void)state;
     enum { OLD, YOUNG, NO_INFO, NODE, REPLICA, KINDS };
     for (int kind = 0; kind < KINDS; kind++) {
         sentinel_begin(kind == OLD)->master_id = kind < NODE ? OTHER_ID : NULL;
@@ -282,9 +268,8 @@ static void a_master_that_the_sentinels_do_not_watch_is_rejected(void **state)
     }
 }
 
-static void the_fewest_rights_suffice_to_recognize_an_unwatched_master(void **state)
+TEST(the_fewest_rights_suffice_to_recognize_an_unwatched_master)
 {
-    (void)state;
     sentinel_begin(false)->no_epoch = true;
     world_switches(on(0))->no_info = true;
     assert_rejected(0, DLOCK_UNREACHABLE, "sentinels watch");
@@ -294,9 +279,8 @@ static void the_fewest_rights_suffice_to_recognize_an_unwatched_master(void **st
     servers_end();
 }
 
-static void the_watched_master_is_accepted(void **state)
+TEST(the_watched_master_is_accepted)
 {
-    (void)state;
     enum { SAME, RESTARTED, JUST_RESTARTED, NO_INFO, PROMOTED, KINDS };
     for (int kind = 0; kind < KINDS; kind++) {
         sentinel_begin(kind == RESTARTED || kind == NO_INFO)->master_lost = kind == JUST_RESTARTED;
@@ -319,9 +303,8 @@ static void the_watched_master_is_accepted(void **state)
 
 /* --------------------------------------------------------------------------------------- quorum */
 
-static void a_replica_has_no_vote(void **state)
+TEST(a_replica_has_no_vote)
 {
-    (void)state;
     independent_begin("redis://s0 redis://s1 redis://s2");
     world_switches(on(1))->read_only = true;
     works_again(the_crowd.factories[0], "k");
@@ -331,9 +314,8 @@ static void a_replica_has_no_vote(void **state)
 }
 
 /* The error of a quorum quotes the first server that has failed. */
-static void a_quorum_names_the_wrong_server_and_keeps_its_count_if_it_can(void **state)
+TEST(a_quorum_names_the_wrong_server_and_keeps_its_count_if_it_can)
 {
-    (void)state;
     for (int dead = 0; dead <= 2; dead += 2) {
         independent_begin("redis://s0 redis://s1 redis://s2");
         world_switches(on(1))->read_only = true;
@@ -348,9 +330,8 @@ static void a_quorum_names_the_wrong_server_and_keeps_its_count_if_it_can(void *
 }
 
 /* The replica has copied its master's grant, or is writable. */
-static void a_server_that_becomes_a_replica_loses_its_vote(void **state)
+TEST(a_server_that_becomes_a_replica_loses_its_vote)
 {
-    (void)state;
     independent_begin("redis://s0 redis://s1");
     works_again(the_crowd.factories[0], "k");
     run(PAUSE);
@@ -365,26 +346,5 @@ static void a_server_that_becomes_a_replica_loses_its_vote(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(independent_servers_are_no_cluster),
-        cmocka_unit_test(an_announced_stranger_is_rejected_until_the_node_is_back),
-        cmocka_unit_test(a_plain_url_trusts_no_other_node_before_it_has_the_map),
-        cmocka_unit_test(a_stranger_without_a_map_is_recognized_by_hello),
-        cmocka_unit_test(a_stranger_ends_an_outage_and_is_remembered_by_the_call),
-        cmocka_unit_test(a_node_at_the_address_of_another_is_no_outage),
-        cmocka_unit_test(hosts_of_two_clusters_grant_nothing_until_they_are_one),
-        cmocka_unit_test(a_host_that_never_belonged_does_not_replace_a_dead_cluster),
-        cmocka_unit_test(an_empty_node_in_the_url_does_not_hide_an_outage),
-        cmocka_unit_test(the_only_master_may_lose_its_replica),
-        cmocka_unit_test(silent_hosts_cost_a_moment_each),
-        cmocka_unit_test(a_master_is_reached_although_the_table_of_members_is_full),
-        cmocka_unit_test(a_master_that_only_reads_because_its_cluster_is_down_is_left),
-        cmocka_unit_test(a_master_that_the_sentinels_do_not_watch_is_rejected),
-        cmocka_unit_test(the_fewest_rights_suffice_to_recognize_an_unwatched_master),
-        cmocka_unit_test(the_watched_master_is_accepted),
-        cmocka_unit_test(a_replica_has_no_vote),
-        cmocka_unit_test(a_quorum_names_the_wrong_server_and_keeps_its_count_if_it_can),
-        cmocka_unit_test(a_server_that_becomes_a_replica_loses_its_vote),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

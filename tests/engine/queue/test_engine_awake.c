@@ -123,9 +123,8 @@ static const dlock_options ways_to_wait[] = {
     {.expiry_ms = 3600000, .wait_ms = 3600000, .fail_open = true},
 };
 
-static void whatever_is_deleted_the_first_in_line_is_in_soon(void **state)
+TEST(whatever_is_deleted_the_first_in_line_is_in_soon)
 {
-    (void)state;
     for (int keys = THE_KEY; keys <= ALL_OF_IT; keys++) {
         for (int64_t at = SETTLED; at < 8000; at += 431) {
             struct crowd *crowd = begin(1);
@@ -144,9 +143,8 @@ static void whatever_is_deleted_the_first_in_line_is_in_soon(void **state)
 }
 
 /* The queue alone is gone, and the lock is given back some time after. */
-static void a_line_that_is_gone_is_joined_again_soon(void **state)
+TEST(a_line_that_is_gone_is_joined_again_soon)
 {
-    (void)state;
     for (int64_t later = 0; later <= 9000; later += 375) {
         struct crowd *crowd = begin(1);
         struct call *call = crowd_acquire(crowd, 0, "k", &waits);
@@ -163,9 +161,8 @@ static void a_line_that_is_gone_is_joined_again_soon(void **state)
 }
 
 /* A server that is short of memory does it again and again. */
-static void a_line_that_is_evicted_all_the_time_is_still_served(void **state)
+TEST(a_line_that_is_evicted_all_the_time_is_still_served)
 {
-    (void)state;
     for (int64_t pace = 300; pace < 4000; pace += 700) {
         for (int rounds = 10; rounds < 15; rounds++) {
             struct crowd *crowd = begin(1);
@@ -182,10 +179,9 @@ static void a_line_that_is_evicted_all_the_time_is_still_served(void **state)
 }
 
 /* Without a disk it has forgotten who held what, and has told nobody. */
-static void after_a_restart_without_data_who_waited_is_in_soon(void **state)
+TEST(after_a_restart_without_data_who_waited_is_in_soon)
 {
     static const int64_t away[] = {0, 50, 1000, 10000};
-    (void)state;
     for (size_t way = 0; way < COUNT(ways_to_wait); way++) {
         for (size_t i = 0; i < COUNT(away); i++) {
             struct crowd *crowd = begin(1);
@@ -200,9 +196,8 @@ static void after_a_restart_without_data_who_waited_is_in_soon(void **state)
     }
 }
 
-static void whoever_stands_in_line_is_in_soon_whatever_its_own_pace(void **state)
+TEST(whoever_stands_in_line_is_in_soon_whatever_its_own_pace)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(ways_to_wait); i++) {
         for (int64_t at = SETTLED; at < 6000; at += 617) {
             struct crowd *crowd = begin(1);
@@ -230,9 +225,8 @@ static void line_up(struct crowd *crowd, int count, const dlock_options *options
 }
 
 /* The first who asks finds it free, and from then on each tells the next. */
-static void a_deleted_lock_goes_down_the_whole_line(void **state)
+TEST(a_deleted_lock_goes_down_the_whole_line)
 {
-    (void)state;
     for (int count = 1; count <= 30; count++) {
         struct crowd *crowd = begin(count);
         int64_t freed;
@@ -252,9 +246,8 @@ static void a_deleted_lock_goes_down_the_whole_line(void **state)
 
 /* All of it is gone, and nobody can be told by the one before: each finds out by itself, the later
  * the farther back it stood. */
-static void who_is_behind_finds_out_at_a_pace_that_grows_with_its_place(void **state)
+TEST(who_is_behind_finds_out_at_a_pace_that_grows_with_its_place)
 {
-    (void)state;
     for (int count = 1; count <= 30; count += count < 5 ? 1 : 5) {
         struct crowd *crowd = begin(count);
         int64_t freed;
@@ -277,9 +270,8 @@ static void who_is_behind_finds_out_at_a_pace_that_grows_with_its_place(void **s
 
 /* Those in front give up, or their programs are killed, and then the lock is deleted: who is first
  * now does not know it yet. */
-static void who_has_moved_up_is_in_as_soon_as_its_old_place_allows(void **state)
+TEST(who_has_moved_up_is_in_as_soon_as_its_old_place_allows)
 {
-    (void)state;
     for (int way = 0; way < 4; way++) {
         bool killed = way % 2 != 0;
         for (int gone = 1; gone <= 8; gone++) {
@@ -317,14 +309,13 @@ static void count_waiting(const dlock_event *event, void *user)
 
 /* Attempts are for the caller to count: asking whether one was forgotten is none, nor is it worth a
  * word to the program. */
-static void asking_meanwhile_is_no_attempt(void **state)
+TEST(asking_meanwhile_is_no_attempt)
 {
     static const dlock_config config = {.on_event = count_waiting};
     static const dlock_options thrice = {
         .expiry_ms = 3600000, .retry_count = 2, .retry_delay_ms = 20000};
     struct crowd *crowd = begin(0);
     struct call *call;
-    (void)state;
     waiting_told = 0;
     crowd_join(crowd, &fake_kernel, &config);
     call = crowd_acquire(crowd, 0, "k", &thrice);
@@ -348,7 +339,7 @@ static int64_t looks(int count, int64_t expiry_ms, int64_t span)
     return asks;
 }
 
-static void what_those_who_wait_cost_is_bounded(void **state)
+TEST(what_those_who_wait_cost_is_bounded)
 {
     static const struct {
         int count;
@@ -356,7 +347,6 @@ static void what_those_who_wait_cost_is_bounded(void **state)
     } lines[] = {{1, 1000},     {1, 3600000}, {2, 4000},     {3, 3600000},   {12, 1000},
                  {12, 3600000}, {30, 10000},  {30, 3600000}, {100, 3600000}, {300, 3600000}};
     enum { SPAN_S = 150 };
-    (void)state;
     for (size_t i = 0; i < COUNT(lines); i++) {
         const dlock_options options = {.expiry_ms = lines[i].expiry_ms, .wait_ms = DLOCK_FOREVER};
         struct crowd *crowd = begin(lines[i].count < 10 ? lines[i].count : 10);
@@ -380,13 +370,12 @@ static void what_those_who_wait_cost_is_bounded(void **state)
 }
 
 /* The pace is that of the place it had when it last asked, counted from the answer. */
-static void those_behind_ask_again_a_little_later(void **state)
+TEST(those_behind_ask_again_a_little_later)
 {
     enum { WAITERS = 10 };
     struct crowd *crowd = begin(WAITERS);
     const struct seen *last[WAITERS] = {NULL};
     int compared = 0;
-    (void)state;
     line_up(crowd, WAITERS, &waits);
     crowd_run(crowd, 100000);
     for (int i = 0; i < crowd->world->log_count; i++) {
@@ -412,9 +401,8 @@ static void those_behind_ask_again_a_little_later(void **state)
 
 /* Managed servers and users of few rights: PUBSUB is not for scripts. A release cannot know who is
  * alive, and leaves it to the first in line to ask. */
-static void where_nobody_may_look_the_first_in_line_is_given_a_hint(void **state)
+TEST(where_nobody_may_look_the_first_in_line_is_given_a_hint)
 {
-    (void)state;
     for (int programs = 1; programs <= 12; programs += programs < 3 ? 2 : 9) {
         for (size_t way = 0; way < COUNT(ways_to_wait); way++) {
             enum { WAITERS = 12 };
@@ -437,9 +425,8 @@ static void where_nobody_may_look_the_first_in_line_is_given_a_hint(void **state
     }
 }
 
-static void a_hint_that_is_lost_costs_three_seconds(void **state)
+TEST(a_hint_that_is_lost_costs_three_seconds)
 {
-    (void)state;
     for (int64_t at = 100; at < 6000; at += 377) {
         struct crowd *crowd = begin(1);
         struct call *call = crowd_acquire(crowd, 0, "k", &waits);
@@ -453,9 +440,8 @@ static void a_hint_that_is_lost_costs_three_seconds(void **state)
 }
 
 /* The hint may cross with an ask that came too early, or come before there is a place in line. */
-static void a_hint_that_crosses_with_an_ask_is_not_lost(void **state)
+TEST(a_hint_that_crosses_with_an_ask_is_not_lost)
 {
-    (void)state;
     for (int64_t at = 0; at < 2 * A_LOOK + 60; at += at == 60 ? A_LOOK - 60 : 1) {
         struct crowd *crowd = begin(1);
         struct call *call;
@@ -470,9 +456,8 @@ static void a_hint_that_crosses_with_an_ask_is_not_lost(void **state)
 }
 
 /* Nor may anybody publish: then nothing is left but to ask. */
-static void where_nobody_can_be_told_they_find_out_by_themselves(void **state)
+TEST(where_nobody_can_be_told_they_find_out_by_themselves)
 {
-    (void)state;
     for (int pubsub = 0; pubsub < 2; pubsub++) {
         for (int count = 1; count <= 6; count++) {
             struct crowd *crowd = begin(count);
@@ -506,13 +491,12 @@ static int asks_since(const struct world *world, int from, const struct call *by
     return count;
 }
 
-static void a_hint_wakes_the_first_of_that_line_and_no_other(void **state)
+TEST(a_hint_wakes_the_first_of_that_line_and_no_other)
 {
     struct crowd *crowd = begin(2);
     struct world *world = crowd->world;
     struct call *first;
     int from;
-    (void)state;
     ghost_hold(world, "j", INT64_C(1000000000));
     crowd_acquire(crowd, 0, "j", &waits);
     crowd_acquire(crowd, 1, "k", &waits);
@@ -545,12 +529,11 @@ static void a_hint_wakes_the_first_of_that_line_and_no_other(void **state)
     end(crowd);
 }
 
-static void a_hint_names_any_key(void **state)
+TEST(a_hint_names_any_key)
 {
     static char longest[DLOCK_KEY_MAX + 1];
     static const char *const keys[] = {" ",    "a b", "h k",      "%s%n",         "{a}b",
                                        "a}b{", "\"",  "\xff\x01", "g dl1-00 1 1", longest};
-    (void)state;
     memset(longest, 'x', DLOCK_KEY_MAX);
     for (size_t i = 0; i < COUNT(keys); i++) {
         struct crowd *crowd = begin(1);
@@ -604,9 +587,8 @@ static void fail_over(struct world *world)
 }
 
 /* It has waited before, so that its inbox stands where the master was. */
-static void after_a_failover_a_release_finds_who_waits(void **state)
+TEST(after_a_failover_a_release_finds_who_waits)
 {
-    (void)state;
     for (int cut = 0; cut < 2; cut++) { /* are commands hung up on, or told READONLY? */
         struct crowd *crowd = begin(1);
         struct world *world = crowd->world;
@@ -634,9 +616,8 @@ static void after_a_failover_a_release_finds_who_waits(void **state)
     }
 }
 
-static void who_waits_during_a_failover_is_in_soon(void **state)
+TEST(who_waits_during_a_failover_is_in_soon)
 {
-    (void)state;
     for (int cut = 0; cut < 2; cut++) {
         for (int64_t later = 0; later < 5000; later += 491) {
             struct crowd *crowd = begin(1);
@@ -666,9 +647,8 @@ static struct crowd *begin_behind_a_proxy(int factories)
     return crowd;
 }
 
-static void messages_that_go_elsewhere_cost_three_seconds_at_most(void **state)
+TEST(messages_that_go_elsewhere_cost_three_seconds_at_most)
 {
-    (void)state;
     for (int64_t at = SETTLED; at < 16000; at += 797) {
         struct crowd *crowd = begin_behind_a_proxy(3);
         struct call *call = crowd_acquire(crowd, 0, "k", &waits);
@@ -681,11 +661,10 @@ static void messages_that_go_elsewhere_cost_three_seconds_at_most(void **state)
 }
 
 /* It is replaced at once, since that may help, and then less and less often. */
-static void an_inbox_that_is_always_elsewhere_is_replaced_now_and_then(void **state)
+TEST(an_inbox_that_is_always_elsewhere_is_replaced_now_and_then)
 {
     struct crowd *crowd = begin_behind_a_proxy(1);
     struct world *world = crowd->world;
-    (void)state;
     crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 1000);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_SUBSCRIBE), 2);
@@ -700,11 +679,10 @@ static void an_inbox_that_is_always_elsewhere_is_replaced_now_and_then(void **st
     end(crowd);
 }
 
-static void many_who_wait_behind_a_proxy_cost_no_more_than_their_polls(void **state)
+TEST(many_who_wait_behind_a_proxy_cost_no_more_than_their_polls)
 {
     enum { WAITERS = 30, SPAN = 20000 };
     struct crowd *crowd = begin_behind_a_proxy(3);
-    (void)state;
     for (int i = 0; i < WAITERS; i++) {
         crowd_acquire(crowd, i % 3, "k", &waits);
     }
@@ -731,9 +709,8 @@ static struct fake_socket *inbox_of(struct world *world)
 
 /* A firewall has forgotten the connection. Either the server has not noticed, and gives the lock to
  * somebody who does not hear of it; or it has, and knows of nobody who waits. */
-static void an_inbox_that_died_in_silence_costs_three_seconds_once(void **state)
+TEST(an_inbox_that_died_in_silence_costs_three_seconds_once)
 {
-    (void)state;
     for (int noticed = 0; noticed < 2; noticed++) {
         for (int64_t at = 100; at < 6000; at += 673) {
             struct crowd *crowd = begin(1);
@@ -801,9 +778,8 @@ static void without_inbox(enum second_fails fails, bool stood, const dlock_optio
 
 /* Who has never had one stands in no line, and asks at its own pace, if it has named one. Who had a
  * place is not to sleep because it was lost. */
-static void an_inbox_that_cannot_connect_keeps_nobody_from_a_free_lock(void **state)
+TEST(an_inbox_that_cannot_connect_keeps_nobody_from_a_free_lock)
 {
-    (void)state;
     for (int fails = REFUSED; fails < SECOND_FAILS; fails++) {
         for (size_t i = 0; i < COUNT(ways_to_wait); i++) {
             for (int64_t at = 0; at < 9000; at += 1571) {
@@ -818,12 +794,11 @@ static void an_inbox_that_cannot_connect_keeps_nobody_from_a_free_lock(void **st
 
 /* It asks again when its inbox stands, and hears of another holder, whose lease is shorter. That
  * one dies. */
-static void who_asks_again_sleeps_no_longer_than_the_holder_it_heard_of(void **state)
+TEST(who_asks_again_sleeps_no_longer_than_the_holder_it_heard_of)
 {
     static const dlock_options counted = {
         .expiry_ms = 60000, .retry_count = 5, .retry_delay_ms = 60000};
     int heard = 0;
-    (void)state;
     for (int64_t at = 1; at < 30; at++) {
         struct crowd *crowd = begin(1);
         struct world *world = crowd->world;
@@ -1022,43 +997,14 @@ static void busy_loop(bool events)
     edge_end(factory);
 }
 
-static void one_process_for_each_wake_up_is_enough(void **state)
+TEST(one_process_for_each_wake_up_is_enough)
 {
-    (void)state;
     busy_loop(false);
     busy_loop(true);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(whatever_is_deleted_the_first_in_line_is_in_soon),
-        cmocka_unit_test(a_line_that_is_gone_is_joined_again_soon),
-        cmocka_unit_test(a_line_that_is_evicted_all_the_time_is_still_served),
-        cmocka_unit_test(after_a_restart_without_data_who_waited_is_in_soon),
-        cmocka_unit_test(whoever_stands_in_line_is_in_soon_whatever_its_own_pace),
-        cmocka_unit_test(a_deleted_lock_goes_down_the_whole_line),
-        cmocka_unit_test(who_is_behind_finds_out_at_a_pace_that_grows_with_its_place),
-        cmocka_unit_test(who_has_moved_up_is_in_as_soon_as_its_old_place_allows),
-        cmocka_unit_test(asking_meanwhile_is_no_attempt),
-        cmocka_unit_test(what_those_who_wait_cost_is_bounded),
-        cmocka_unit_test(those_behind_ask_again_a_little_later),
-        cmocka_unit_test(where_nobody_may_look_the_first_in_line_is_given_a_hint),
-        cmocka_unit_test(a_hint_that_is_lost_costs_three_seconds),
-        cmocka_unit_test(a_hint_that_crosses_with_an_ask_is_not_lost),
-        cmocka_unit_test(where_nobody_can_be_told_they_find_out_by_themselves),
-        cmocka_unit_test(a_hint_wakes_the_first_of_that_line_and_no_other),
-        cmocka_unit_test(a_hint_names_any_key),
-        cmocka_unit_test(after_a_failover_a_release_finds_who_waits),
-        cmocka_unit_test(who_waits_during_a_failover_is_in_soon),
-        cmocka_unit_test(messages_that_go_elsewhere_cost_three_seconds_at_most),
-        cmocka_unit_test(an_inbox_that_is_always_elsewhere_is_replaced_now_and_then),
-        cmocka_unit_test(many_who_wait_behind_a_proxy_cost_no_more_than_their_polls),
-        cmocka_unit_test(an_inbox_that_died_in_silence_costs_three_seconds_once),
-        cmocka_unit_test(an_inbox_that_cannot_connect_keeps_nobody_from_a_free_lock),
-        cmocka_unit_test(who_asks_again_sleeps_no_longer_than_the_holder_it_heard_of),
-        cmocka_unit_test(one_process_for_each_wake_up_is_enough),
-    };
     watchdog(300);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

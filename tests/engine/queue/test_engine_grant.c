@@ -34,7 +34,7 @@ static void ours_and_back(struct crowd *crowd, struct call *call)
 
 /* -------------------------------------------------------------------- what becomes of a message */
 
-static void a_message_may_be_lost_late_doubled_or_cut(void **state)
+TEST(a_message_may_be_lost_late_doubled_or_cut)
 {
     static const struct {
         enum fault_kind kind;
@@ -45,7 +45,6 @@ static void a_message_may_be_lost_late_doubled_or_cut(void **state)
                  {FAULT_TWICE, 40, 3},        {FAULT_TWICE, 3000, 3},    {FAULT_CUT_REPLY, 0, 400},
                  {FAULT_CLOSE_AFTER, 0, 400}, {FAULT_MUTE, 0, 2100},     {FAULT_DEAF, 0, 2100},
                  {FAULT_PIECES, 400, 403},    {FAULT_DRIP, 3, 600}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct crowd *crowd = crowd_begin(2, LATENCY);
         struct call *call;
@@ -84,10 +83,9 @@ static void a_message_may_be_lost_late_doubled_or_cut(void **state)
 
 /* The place in line is asked for while the lock is given away: the message may overtake the reply,
  * or the other way round. */
-static void held_may_arrive_behind_the_grant(void **state)
+TEST(held_may_arrive_behind_the_grant)
 {
     static const int64_t delays[] = {0, 1, 7, 20, 50, 300};
-    (void)state;
     for (size_t i = 0; i < sizeof delays / sizeof *delays; i++) {
         for (int64_t at = 1; at < 80; at++) {
             struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -114,12 +112,11 @@ static void held_may_arrive_behind_the_grant(void **state)
 
 /* Its owner was given up because of a strange answer, but the undo is put off by the server, and
  * the lock is given to that owner meanwhile: it is not ours, it is passed on. */
-static void what_a_burnt_owner_is_given_is_passed_on(void **state)
+TEST(what_a_burnt_owner_is_given_is_passed_on)
 {
     static const dlock_options options = {
         .expiry_ms = 10000, .wait_ms = 60000, .retry_delay_ms = 300};
     int given = 0;
-    (void)state;
     for (int64_t at = 280; at < 900; at += 7) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -170,14 +167,13 @@ static void forge_all(struct crowd *crowd, const char *owner)
     }
 }
 
-static void a_forged_message_gives_nothing(void **state)
+TEST(a_forged_message_gives_nothing)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
     char owner[DLOCKI_OWNER_LENGTH + 1];
     char text[160];
     struct call *call;
-    (void)state;
     ghost_hold(world, "k", ENDLESS);
     call = in_line(crowd, 0, &waits);
     memcpy(owner, record_of(&call->lock)->_owner, sizeof owner);
@@ -203,13 +199,12 @@ static void a_forged_message_gives_nothing(void **state)
 
 /* Only who knows the owner can forge a grant that must be asked about; then the place stands still,
  * and is given up with the owner. */
-static void a_forged_grant_that_is_asked_about_leaves_no_ticket(void **state)
+TEST(a_forged_grant_that_is_asked_about_leaves_no_ticket)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
     char text[160];
     struct call *call;
-    (void)state;
     ghost_hold(world, "k", ENDLESS);
     call = in_line(crowd, 0, &waits_shortly);
     crowd_run(crowd, 1500);
@@ -229,14 +224,13 @@ static void a_forged_grant_that_is_asked_about_leaves_no_ticket(void **state)
 }
 
 /* Before its ask has left nobody can have been given anything. */
-static void a_message_that_comes_before_the_ask_gives_nothing(void **state)
+TEST(a_message_that_comes_before_the_ask_gives_nothing)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
     struct call *other;
     struct call *call;
     char text[160];
-    (void)state;
     ghost_hold(world, "k", ENDLESS);
     ghost_hold(world, "j", ENDLESS);
     other = crowd_acquire(crowd, 0, "j", &waits); /* the inbox stands */
@@ -285,10 +279,9 @@ static const struct seen *last_ask(const struct world *world, const struct call 
     return NULL;
 }
 
-static void a_lease_begins_where_the_last_answer_says_less_one_per_cent(void **state)
+TEST(a_lease_begins_where_the_last_answer_says_less_one_per_cent)
 {
     static const int64_t spans[] = {1, 50, 99, 100, 101, 500, 5000, 9000, 25000, 43210};
-    (void)state;
     for (size_t i = 0; i < sizeof spans / sizeof *spans; i++) {
         for (int64_t latency = 1; latency <= 81; latency += 16) {
             struct crowd *crowd = crowd_begin(1, latency);
@@ -335,12 +328,11 @@ static void drift(struct world *world)
     world_at(world, 100, drift);
 }
 
-static void no_lease_is_believed_in_for_longer_than_it_lasts(void **state)
+TEST(no_lease_is_believed_in_for_longer_than_it_lasts)
 {
     static const int64_t latencies[] = {1, 2, 9, 40, 120};
     static const int64_t expiries[] = {300, 1000, 10000};
     static const int64_t waited[] = {1, 90, 700, 4000, 30500};
-    (void)state;
     for (int n = 0; n < 5 * 3 * 5 * 3; n++) {
         int64_t latency = latencies[n % 5];
         dlock_options options = {.expiry_ms = expiries[n / 5 % 3], .wait_ms = 100000};
@@ -370,11 +362,10 @@ static void jump(struct world *world)
 }
 
 /* The server's clock was set between the last answer and the grant. */
-static void a_clock_that_was_set_dates_early_or_is_asked_again(void **state)
+TEST(a_clock_that_was_set_dates_early_or_is_asked_again)
 {
     static const int64_t jumps[] = {-1000000, -9000, -4000, -300, -20,
                                     20,       300,   4000,  9000, 1000000};
-    (void)state;
     for (size_t i = 0; i < sizeof jumps / sizeof *jumps; i++) {
         for (int64_t waited = 100; waited < DLOCKI_LOOK_MS; waited += 300) {
             struct crowd *crowd = crowd_begin(1, 5);
@@ -402,9 +393,8 @@ static void a_clock_that_was_set_dates_early_or_is_asked_again(void **state)
 
 /* Less than half is left by the message: it is asked for, and then all of it is ours; or it has
  * lapsed, and we are in line anew. */
-static void an_old_message_is_confirmed_by_an_extend(void **state)
+TEST(an_old_message_is_confirmed_by_an_extend)
 {
-    (void)state;
     for (int64_t late = 0; late <= 3000; late += 50) {
         struct crowd *crowd = crowd_begin(2, LATENCY);
         struct world *world = crowd->world;
@@ -432,9 +422,8 @@ static void an_old_message_is_confirmed_by_an_extend(void **state)
     }
 }
 
-static void without_an_anchor_a_grant_is_confirmed(void **state)
+TEST(without_an_anchor_a_grant_is_confirmed)
 {
-    (void)state;
     for (int n = 0; n < 20; n++) {
         bool given_away = n == 1;
         struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -471,7 +460,7 @@ static void without_an_anchor_a_grant_is_confirmed(void **state)
 }
 
 /* Whatever the server says instead, or if it says so too late: what stands there is undone. */
-static void a_grant_that_is_not_confirmed_is_undone_and_asked_for_anew(void **state)
+TEST(a_grant_that_is_not_confirmed_is_undone_and_asked_for_anew)
 {
     static const struct {
         const char *text; /* NULL: yes, but late */
@@ -481,7 +470,6 @@ static void a_grant_that_is_not_confirmed_is_undone_and_asked_for_anew(void **st
                  {"-WEIRD thing\r\n", 1, 10000},
                  {"-NOSCRIPT x\r\n", 2, 10000},
                  {NULL, 1, 500}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         dlock_options options = {.expiry_ms = cases[i].expiry_ms, .wait_ms = 60000};
         struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -513,12 +501,11 @@ static void a_grant_that_is_not_confirmed_is_undone_and_asked_for_anew(void **st
 }
 
 /* The grant waits for the reply to the ask, so the caller never has it, and goes on waiting. */
-static void what_is_taken_away_before_an_ask_arrives_leaves_no_ticket(void **state)
+TEST(what_is_taken_away_before_an_ask_arrives_leaves_no_ticket)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
     struct call *call;
-    (void)state;
     ghost_hold(world, "k", ENDLESS);
     call = in_line(crowd, 0, &waits);
     crowd_run(crowd, record_of(&call->lock)->_wake_at -
@@ -553,7 +540,7 @@ static void set_counter(struct world *world, const char *score)
 }
 
 /* A counter that was lost, or is behind (a failover), or ahead (a clock that was set). */
-static void a_fence_is_above_the_clock_and_the_counter(void **state)
+TEST(a_fence_is_above_the_clock_and_the_counter)
 {
     static const struct {
         const char *counter;
@@ -564,7 +551,6 @@ static void a_fence_is_above_the_clock_and_the_counter(void **state)
                  {"1699999999999999", 0},
                  {"1800000000000000", UINT64_C(1800000000000001)},
                  {"9007199254740000", UINT64_C(9007199254740001)}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         for (int handed = 0; handed < 2; handed++) {
             struct crowd *crowd = crowd_begin(2, LATENCY);
@@ -597,13 +583,12 @@ static void a_fence_is_above_the_clock_and_the_counter(void **state)
     }
 }
 
-static void a_counter_that_cannot_grow_refuses_and_does_not_hold_up_a_release(void **state)
+TEST(a_counter_that_cannot_grow_refuses_and_does_not_hold_up_a_release)
 {
     struct crowd *crowd = crowd_begin(2, LATENCY);
     struct world *world = crowd->world;
     struct call *first = crowd_take(crowd, 0, "k", &no_wait);
     struct call *second = crowd_acquire(crowd, 1, "k", &waits);
-    (void)state;
     crowd_run(crowd, 30);
     set_counter(world, "9007199254740992");
     crowd_release(first);
@@ -619,11 +604,10 @@ static void a_counter_that_cannot_grow_refuses_and_does_not_hold_up_a_release(vo
 }
 
 /* Through hand-offs, lapses, foreign holders, and clocks that are set back: it only grows. */
-static void fences_grow_over_whatever_happens(void **state)
+TEST(fences_grow_over_whatever_happens)
 {
     enum { FACTORIES = 4, ROUNDS = 300 };
     uint64_t last = 0;
-    (void)state;
     for (int seed = 1; seed <= 5; seed++) {
         struct crowd *crowd = crowd_begin(FACTORIES, 2);
         struct world *world = crowd->world;
@@ -668,11 +652,10 @@ static void fences_grow_over_whatever_happens(void **state)
 
 /* After a failover the old master hands out fences from its clock. A fence that was only counted up
  * would be smaller than those. */
-static void every_fence_is_as_large_as_the_servers_clock(void **state)
+TEST(every_fence_is_as_large_as_the_servers_clock)
 {
     static const dlock_options one_attempt = {.expiry_ms = 10000};
     struct crowd *crowd = crowd_begin(1, 1);
-    (void)state;
     for (int i = 0; i < 10; i++) {
         uint64_t clock = (uint64_t)server_now_us(crowd->world);
         struct call *call = crowd_take(crowd, 0, "k", &one_attempt);
@@ -684,10 +667,9 @@ static void every_fence_is_as_large_as_the_servers_clock(void **state)
 }
 
 /* After 3 s in line, and with a label, the lock is extended before the call returns. */
-static void every_hand_off_is_counted(void **state)
+TEST(every_hand_off_is_counted)
 {
     enum { SOON, LATE, LABELLED, MESSAGE_LOST, EXPIRED, WAYS };
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         dlock_options options = {.wait_ms = 60000, .label = way == LABELLED ? "me" : NULL};
         struct crowd *crowd = crowd_begin(1, 1);
@@ -711,26 +693,6 @@ static void every_hand_off_is_counted(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_message_may_be_lost_late_doubled_or_cut),
-        cmocka_unit_test(held_may_arrive_behind_the_grant),
-        cmocka_unit_test(what_a_burnt_owner_is_given_is_passed_on),
-        cmocka_unit_test(a_forged_message_gives_nothing),
-        cmocka_unit_test(a_forged_grant_that_is_asked_about_leaves_no_ticket),
-        cmocka_unit_test(a_message_that_comes_before_the_ask_gives_nothing),
-        cmocka_unit_test(a_lease_begins_where_the_last_answer_says_less_one_per_cent),
-        cmocka_unit_test(no_lease_is_believed_in_for_longer_than_it_lasts),
-        cmocka_unit_test(a_clock_that_was_set_dates_early_or_is_asked_again),
-        cmocka_unit_test(an_old_message_is_confirmed_by_an_extend),
-        cmocka_unit_test(without_an_anchor_a_grant_is_confirmed),
-        cmocka_unit_test(a_grant_that_is_not_confirmed_is_undone_and_asked_for_anew),
-        cmocka_unit_test(what_is_taken_away_before_an_ask_arrives_leaves_no_ticket),
-        cmocka_unit_test(a_fence_is_above_the_clock_and_the_counter),
-        cmocka_unit_test(a_counter_that_cannot_grow_refuses_and_does_not_hold_up_a_release),
-        cmocka_unit_test(fences_grow_over_whatever_happens),
-        cmocka_unit_test(every_fence_is_as_large_as_the_servers_clock),
-        cmocka_unit_test(every_hand_off_is_counted),
-    };
     watchdog(300);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

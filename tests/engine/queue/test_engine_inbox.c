@@ -46,7 +46,7 @@ static void is_served_and_closed(struct crowd *crowd, struct call *call)
     crowd_close(crowd);
 }
 
-static void what_is_no_answer_to_subscribe_replaces_the_inbox(void **state)
+TEST(what_is_no_answer_to_subscribe_replaces_the_inbox)
 {
     static const char *const answers[] = {
         ":1\r\n",
@@ -57,7 +57,6 @@ static void what_is_no_answer_to_subscribe_replaces_the_inbox(void **state)
         "*3\r\n$9\r\nsubscribe\r\n$22\r\ndlock:0000000000000000\r\n:1\r\n",
         "*3\r\n:1\r\n:2\r\n:3\r\n",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
         struct crowd *crowd = begin();
         struct call *call;
@@ -70,13 +69,12 @@ static void what_is_no_answer_to_subscribe_replaces_the_inbox(void **state)
     }
 }
 
-static void what_is_no_answer_to_the_inboxs_password_replaces_it(void **state)
+TEST(what_is_no_answer_to_the_inboxs_password_replaces_it)
 {
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
     struct call *call;
     struct fault *fault;
-    (void)state;
     world->password = "right";
     world->url = "redis://:right@model";
     crowd_join(crowd, &fake_kernel, NULL);
@@ -89,13 +87,12 @@ static void what_is_no_answer_to_the_inboxs_password_replaces_it(void **state)
 }
 
 /* It cannot be for us: a message follows a subscription, and there is none yet. */
-static void a_grant_before_the_subscription_is_none(void **state)
+TEST(a_grant_before_the_subscription_is_none)
 {
     struct crowd *crowd = begin();
     struct call *call = crowd_acquire(crowd, 0, "k", &waits);
     char payload[128];
     char text[512];
-    (void)state;
     (void)snprintf(payload, sizeof payload, "g %s 7 1700000000000000",
                    record_of(&call->lock)->_owner);
     (void)snprintf(text, sizeof text, "*3\r\n$7\r\nmessage\r\n$22\r\ndlock:%s\r\n$%d\r\n%s\r\n",
@@ -106,12 +103,11 @@ static void a_grant_before_the_subscription_is_none(void **state)
     is_served_and_closed(crowd, call);
 }
 
-static void what_an_inbox_was_not_asked_for_replaces_it(void **state)
+TEST(what_an_inbox_was_not_asked_for_replaces_it)
 {
     static const char *const texts[] = {
         "+PONG\r\n", ":1\r\n", "-ERR what\r\n", "*2\r\n$4\r\npong\r\n$0\r\n\r\n", "*1\r\n:1\r\n",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
         struct crowd *crowd = begin();
         struct call *call = crowd_acquire(crowd, 0, "k", &waits);
@@ -126,14 +122,13 @@ static void what_an_inbox_was_not_asked_for_replaces_it(void **state)
 }
 
 /* Its PING goes out with a ticket, when nothing has been heard for a while. */
-static void what_is_no_pong_replaces_the_inbox(void **state)
+TEST(what_is_no_pong_replaces_the_inbox)
 {
     static const char *const answers[] = {
         "+OK\r\n",
         "*2\r\n$4\r\nping\r\n$0\r\n\r\n",
         "*3\r\n$9\r\nsubscribe\r\n$22\r\ndlock:0000000000000000\r\n:1\r\n",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
         struct crowd *crowd = begin();
         struct call *call = crowd_acquire(crowd, 0, "k", &waits);
@@ -148,14 +143,13 @@ static void what_is_no_pong_replaces_the_inbox(void **state)
 }
 
 /* Its pauses have grown. They are no business of who asks without it. */
-static void a_broken_inbox_does_not_slow_down_who_needs_none(void **state)
+TEST(a_broken_inbox_does_not_slow_down_who_needs_none)
 {
     static const dlock_options impatient = {.expiry_ms = 60000, .wait_ms = 3000};
     static const dlock_options polls = {.expiry_ms = 60000, .wait_ms = 3000, .no_queue = true};
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
     int asks;
-    (void)state;
     crowd_finish(crowd, crowd_acquire(crowd, 0, "k", &(dlock_options){.expiry_ms = 60000}));
     world->addresses[0].now_errno = ECONNREFUSED;
     crowd_finish(crowd, crowd_acquire(crowd, 0, "k", &impatient));
@@ -170,7 +164,7 @@ static void a_broken_inbox_does_not_slow_down_who_needs_none(void **state)
 }
 
 /* So that timers, and the other connection, have their turn. */
-static void endless_messages_are_read_in_portions(void **state)
+TEST(endless_messages_are_read_in_portions)
 {
     static char hearsay[129];
     char payload[76];
@@ -179,7 +173,6 @@ static void endless_messages_are_read_in_portions(void **state)
     struct call *call = crowd_acquire(crowd, 0, "k", &waits);
     struct fake_socket *inbox = world->sockets;
     int receives;
-    (void)state;
     crowd_run(crowd, 500);
     assert_int_equal(world_inbox_count(world), 1);
     while (!inbox->inbox) {
@@ -202,14 +195,13 @@ static void endless_messages_are_read_in_portions(void **state)
 }
 
 /* A lock that is renewed needs an inbox, but not any more when it is about to be given back. */
-static void closing_makes_no_inbox(void **state)
+TEST(closing_makes_no_inbox)
 {
     static const dlock_options renewed = {.expiry_ms = 60000, .auto_renew = true};
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
     int64_t began;
     int connects;
-    (void)state;
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
     crowd_take(crowd, 0, "k", &renewed);
     crowd_run(crowd, 400);
@@ -228,7 +220,7 @@ static void closing_makes_no_inbox(void **state)
 }
 
 /* Everybody may publish, and a later version may have more to say. */
-static void hearsay_neither_gives_nor_takes(void **state)
+TEST(hearsay_neither_gives_nor_takes)
 {
     static const char *const forms[] = {
         "%s",
@@ -254,7 +246,6 @@ static void hearsay_neither_gives_nor_takes(void **state)
     struct world *world = crowd->world;
     struct call *held = crowd_take(crowd, 0, "held", &waits);
     struct call *call = crowd_acquire(crowd, 0, "k", &waits);
-    (void)state;
     crowd_run(crowd, 500);
     for (size_t i = 0; i < 2 * (sizeof forms / sizeof *forms); i++) {
         const struct call *whom = i % 2 == 0 ? held : call;
@@ -284,17 +275,6 @@ static void hearsay_neither_gives_nor_takes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_no_answer_to_subscribe_replaces_the_inbox),
-        cmocka_unit_test(what_is_no_answer_to_the_inboxs_password_replaces_it),
-        cmocka_unit_test(a_grant_before_the_subscription_is_none),
-        cmocka_unit_test(what_an_inbox_was_not_asked_for_replaces_it),
-        cmocka_unit_test(what_is_no_pong_replaces_the_inbox),
-        cmocka_unit_test(a_broken_inbox_does_not_slow_down_who_needs_none),
-        cmocka_unit_test(endless_messages_are_read_in_portions),
-        cmocka_unit_test(closing_makes_no_inbox),
-        cmocka_unit_test(hearsay_neither_gives_nor_takes),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

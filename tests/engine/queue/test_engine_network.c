@@ -149,7 +149,7 @@ static int64_t lease_given(enum way way, const char *tail, int64_t expiry_ms, ch
 
 /* Programs of before know nothing of it: they would believe in all of the lease, and would be two
  * who hold the lock. */
-static void only_who_says_that_it_will_do_is_given_the_lock_for_a_moment(void **state)
+TEST(only_who_says_that_it_will_do_is_given_the_lock_for_a_moment)
 {
     static const struct {
         const char *tail;
@@ -157,7 +157,6 @@ static void only_who_says_that_it_will_do_is_given_the_lock_for_a_moment(void **
     } owners[] = {{"0123456789abcdef", false}, {"0000000000000000", false},
                   {"abcdefabcdefabcd", false}, {"0123456789ABCDEF", true},
                   {"A000000000000000", true},  {"000000000000000F", true}};
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         for (size_t i = 0; i < COUNT(owners); i++) {
             for (int kind = 0; kind < 2; kind++) {
@@ -205,9 +204,8 @@ static int64_t idle_behind_six(int64_t stood, bool mixed)
     return idle;
 }
 
-static void whoever_has_vanished_costs_two_seconds(void **state)
+TEST(whoever_has_vanished_costs_two_seconds)
 {
-    (void)state;
     for (int mixed = 0; mixed < 2; mixed++) {
         for (int64_t stood = STOOD; stood < STOOD + 5000; stood += 331) {
             int64_t idle = idle_behind_six(stood, mixed != 0);
@@ -219,10 +217,9 @@ static void whoever_has_vanished_costs_two_seconds(void **state)
 /* --------------------------------------------------------------- whoever lives has all of it */
 
 /* He looks after the lock all the time, and may be given it just then. */
-static void a_lease_is_whole_when_one_is_told(void **state)
+TEST(a_lease_is_whole_when_one_is_told)
 {
     int lengthened = 0;
-    (void)state;
     for (int64_t stood = STOOD - 3 * SETTLED; stood < STOOD + 3000;
          stood += stood % 100 < 20 ? 1 : 17) {
         struct crowd *crowd = begin(1);
@@ -244,10 +241,9 @@ static void a_lease_is_whole_when_one_is_told(void **state)
 }
 
 /* The message was lost. He finds out when he looks, and the lease is over by then, or not. */
-static void a_lease_that_is_found_by_asking_is_whole_too(void **state)
+TEST(a_lease_that_is_found_by_asking_is_whole_too)
 {
     int same = 0;
-    (void)state;
     for (int64_t stood = STOOD; stood < STOOD + 5200; stood += 97) {
         struct crowd *crowd = begin(2);
         struct world *world = crowd->world;
@@ -278,9 +274,8 @@ static void a_lease_that_is_found_by_asking_is_whole_too(void **state)
 }
 
 /* The answer that says since when he stands in line has not come yet. */
-static void who_does_not_know_since_when_he_stands_there_has_it_whole(void **state)
+TEST(who_does_not_know_since_when_he_stands_there_has_it_whole)
 {
-    (void)state;
     for (int64_t delay = STOOD + 100; delay < STOOD + 1800; delay += 100) {
         struct crowd *crowd = begin(0);
         struct world *world = crowd->world;
@@ -324,9 +319,8 @@ static void is_served_like_before(struct crowd *crowd, const struct call *call)
 }
 
 /* His machine was busy, and another one has the lock now. He still comes before who came later. */
-static void who_was_too_slow_keeps_his_place(void **state)
+TEST(who_was_too_slow_keeps_his_place)
 {
-    (void)state;
     for (int64_t stood = STOOD; stood < STOOD + 2600; stood += 173) {
         struct crowd *crowd = begin(3);
         struct world *world = crowd->world;
@@ -360,9 +354,8 @@ static void who_was_too_slow_keeps_his_place(void **state)
 }
 
 /* The news comes after an answer that somebody else has the lock: what it tells of is over. */
-static void old_news_of_a_moment_keeps_the_place(void **state)
+TEST(old_news_of_a_moment_keeps_the_place)
 {
-    (void)state;
     for (int64_t delay = 2000; delay < 2900; delay += 47) {
         struct crowd *crowd = begin(2);
         struct world *world = crowd->world;
@@ -389,9 +382,8 @@ static void old_news_of_a_moment_keeps_the_place(void **state)
 }
 
 /* Nobody whose answers take more than two seconds could ever lengthen such a lease. */
-static void who_is_far_away_is_served_the_second_time(void **state)
+TEST(who_is_far_away_is_served_the_second_time)
 {
-    (void)state;
     for (int64_t way = 1050; way < 2000; way += 130) {
         struct crowd *crowd = begin(0);
         struct world *world = crowd->world;
@@ -420,11 +412,10 @@ static void who_is_far_away_is_served_the_second_time(void **state)
 
 /* The waiter asks while the message of a short lease is on its way. That queues its old owner
  * again, which is handed the lock just as it is retired. The lock then goes to the new owner. */
-static void what_the_old_owner_is_given_comes_to_the_new_one(void **state)
+TEST(what_the_old_owner_is_given_comes_to_the_new_one)
 {
     enum { DELAY = 2700 };
     int twice = 0;
-    (void)state;
     for (int64_t at = LATENCY + 1; at < 5 * LATENCY; at++) {
         struct crowd *crowd = begin(2);
         struct world *world = crowd->world;
@@ -467,10 +458,9 @@ static void send_late(struct crowd *crowd, int64_t at, int64_t latency_ms)
 
 /* He has just asked when he is given the lock. That question is still under way when the moment is
  * over: it takes the lock anew, with another fence. Only its like can tell which. */
-static void who_is_given_it_while_he_asks_has_the_fence_of_what_he_has(void **state)
+TEST(who_is_given_it_while_he_asks_has_the_fence_of_what_he_has)
 {
     int anew = 0;
-    (void)state;
     for (int64_t late = 100; late < 5000; late += 300) {
         struct crowd *crowd = begin(0);
         struct world *world = crowd->world;
@@ -495,11 +485,10 @@ static void who_is_given_it_while_he_asks_has_the_fence_of_what_he_has(void **st
 /* The same where the connection of that question was given up, because an older one was unanswered,
  * and a proxy has it still: it comes in between the moment that another answer has told of, and the
  * request to lengthen that. */
-static void what_is_lengthened_too_late_may_be_another_lease(void **state)
+TEST(what_is_lengthened_too_late_may_be_another_lease)
 {
     enum { OVERDUE = 3000 };
     int anew = 0;
-    (void)state;
     for (int64_t late = 1600; late < 2900; late += 100) {
         struct crowd *crowd = begin(0);
         struct world *world = crowd->world;
@@ -563,10 +552,9 @@ static void extend_slowly(struct call *call, int64_t delay_ms)
 }
 
 /* The message does not say which lease it means. The lock is given up, and not left held. */
-static void late_news_of_a_break_ends_the_owners_next_lease(void **state)
+TEST(late_news_of_a_break_ends_the_owners_next_lease)
 {
     enum { DELAY = 400, RENEWS = 1, EXTENDS = 2, KNOWS_NOTHING = 4, CASES = 8 };
-    (void)state;
     for (int way = 0; way < CASES; way++) {
         const dlock_options options = {
             .expiry_ms = LEASE, .wait_ms = DLOCK_FOREVER, .auto_renew = (way & RENEWS) != 0};
@@ -600,10 +588,9 @@ static void late_news_of_a_break_ends_the_owners_next_lease(void **state)
 /* Its connection is given up, because an older question was unanswered; so it asks anew, has the
  * lock, and gives it back. Where the first question came in after all, it would take the lock for
  * nobody. Only a proxy can still deliver it, followed by its undo. */
-static void a_question_does_not_arrive_after_its_connection(void **state)
+TEST(a_question_does_not_arrive_after_its_connection)
 {
     enum { UNDER_WAY = 8000 };
-    (void)state;
     for (int way = 0; way < 4; way++) {
         const dlock_options options = {
             .expiry_ms = LEASE, .wait_ms = 20000, .no_queue = way % 2 != 0};
@@ -637,10 +624,9 @@ static void a_question_does_not_arrive_after_its_connection(void **state)
 }
 
 /* What is given back may arrive as late as it likes. */
-static void what_gives_back_arrives_after_its_connection(void **state)
+TEST(what_gives_back_arrives_after_its_connection)
 {
     enum { UNDER_WAY = 4000 };
-    (void)state;
     for (int undoes = 0; undoes < 2; undoes++) {
         struct crowd *crowd = begin(1);
         struct world *world = crowd->world;
@@ -678,7 +664,7 @@ static void what_gives_back_arrives_after_its_connection(void **state)
 /* ------------------------------------------------------------------ round trips near the lease */
 
 /* Many locks share a connection. Where every answer takes that long, another one is no faster. */
-static void slow_answers_do_not_cost_the_connection(void **state)
+TEST(slow_answers_do_not_cost_the_connection)
 {
     enum { LOCKS = 6, TURNS = 2000 };
     static const dlock_options options = {
@@ -687,7 +673,6 @@ static void slow_answers_do_not_cost_the_connection(void **state)
     struct crowd *crowd = begin(1);
     struct world *world = crowd->world;
     int given_back = 0;
-    (void)state;
     for (int i = 0; i < LOCKS; i++) {
         (void)crowd_acquire(crowd, 0, keys[i], &options);
     }
@@ -714,10 +699,9 @@ static void slow_answers_do_not_cost_the_connection(void **state)
 }
 
 /* The lock is being given back: whether it was renewed before does not matter any more. */
-static void a_renewal_that_nobody_needs_does_not_cost_the_connection(void **state)
+TEST(a_renewal_that_nobody_needs_does_not_cost_the_connection)
 {
     static const dlock_options options = {.expiry_ms = 200, .auto_renew = true};
-    (void)state;
     for (int64_t delay = 50; delay < 900; delay += 50) {
         struct crowd *crowd = begin(1);
         struct world *world = crowd->world;
@@ -734,10 +718,9 @@ static void a_renewal_that_nobody_needs_does_not_cost_the_connection(void **stat
 }
 
 /* But where answers were quick one that is missing is no reason to lose the lock. */
-static void a_renewal_that_is_not_answered_is_repeated_in_time(void **state)
+TEST(a_renewal_that_is_not_answered_is_repeated_in_time)
 {
     static const int64_t leases[] = {200, 300, 1000, 3000, LEASE};
-    (void)state;
     for (size_t i = 0; i < COUNT(leases); i++) {
         const dlock_options options = {.expiry_ms = leases[i], .auto_renew = true};
         struct crowd *crowd = begin(1);
@@ -787,10 +770,9 @@ static int64_t time_to_line_up(struct crowd *crowd)
     return began;
 }
 
-static void the_address_that_answered_is_tried_first(void **state)
+TEST(the_address_that_answered_is_tried_first)
 {
     enum { ADDRESSES = 3, SHARE = DLOCK_DEFAULT_CONNECT_TIMEOUT_MS / ADDRESSES };
-    (void)state;
     for (int first = 0; first < ADDRESSES; first++) {
         for (int then = 0; then < ADDRESSES; then++) {
             struct crowd *crowd = begin(1);
@@ -817,14 +799,13 @@ static void the_address_that_answered_is_tried_first(void **state)
 /* ------------------------------------------------------------------------------- who looks when */
 
 /* Else nobody would notice that a moment is over. */
-static void who_waits_asks_every_few_seconds_one_after_the_other(void **state)
+TEST(who_waits_asks_every_few_seconds_one_after_the_other)
 {
     enum { WAITERS = 8, A_LOOK = 2500, A_PLACE = 20 };
     const struct seen *last[WAITERS] = {NULL};
     struct crowd *crowd = begin(WAITERS);
     struct world *world = crowd->world;
     int asks = 0;
-    (void)state;
     ghost_hold(world, "k", ENDLESS);
     for (int i = 0; i < WAITERS; i++) {
         in_line(crowd, i, &waits)->on_done = crowd_pass_on;
@@ -854,27 +835,6 @@ static void who_waits_asks_every_few_seconds_one_after_the_other(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_who_says_that_it_will_do_is_given_the_lock_for_a_moment),
-        cmocka_unit_test(whoever_has_vanished_costs_two_seconds),
-        cmocka_unit_test(a_lease_is_whole_when_one_is_told),
-        cmocka_unit_test(a_lease_that_is_found_by_asking_is_whole_too),
-        cmocka_unit_test(who_does_not_know_since_when_he_stands_there_has_it_whole),
-        cmocka_unit_test(who_was_too_slow_keeps_his_place),
-        cmocka_unit_test(old_news_of_a_moment_keeps_the_place),
-        cmocka_unit_test(who_is_far_away_is_served_the_second_time),
-        cmocka_unit_test(what_the_old_owner_is_given_comes_to_the_new_one),
-        cmocka_unit_test(who_is_given_it_while_he_asks_has_the_fence_of_what_he_has),
-        cmocka_unit_test(what_is_lengthened_too_late_may_be_another_lease),
-        cmocka_unit_test(late_news_of_a_break_ends_the_owners_next_lease),
-        cmocka_unit_test(a_question_does_not_arrive_after_its_connection),
-        cmocka_unit_test(what_gives_back_arrives_after_its_connection),
-        cmocka_unit_test(slow_answers_do_not_cost_the_connection),
-        cmocka_unit_test(a_renewal_that_nobody_needs_does_not_cost_the_connection),
-        cmocka_unit_test(a_renewal_that_is_not_answered_is_repeated_in_time),
-        cmocka_unit_test(the_address_that_answered_is_tried_first),
-        cmocka_unit_test(who_waits_asks_every_few_seconds_one_after_the_other),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -39,12 +39,11 @@ static void served_once_with_growing_fences(struct crowd *crowd, int count)
     }
 }
 
-static void three_hundred_started_at_once_are_served_as_they_were_started(void **state)
+TEST(three_hundred_started_at_once_are_served_as_they_were_started)
 {
     struct crowd *crowd = crowd_begin(1, 2);
     struct world *world = crowd->world;
     int64_t began;
-    (void)state;
     memset(world->loaded, 0, sizeof world->loaded);
     ghost_hold(world, "k", 1000000);
     for (int i = 0; i < 300; i++) {
@@ -68,11 +67,10 @@ static void three_hundred_started_at_once_are_served_as_they_were_started(void *
 }
 
 /* Redis writes first to whom it answered last: so whoever releases is answered a PING before. */
-static void the_next_owner_is_told_before_who_releases_is_answered(void **state)
+TEST(the_next_owner_is_told_before_who_releases_is_answered)
 {
     struct crowd *crowd = crowd_begin(1, 2);
     struct world *world = crowd->world;
-    (void)state;
     crowd_acquire(crowd, 0, "free", &waits)->on_done = crowd_pass_on;
     crowd_until(crowd, 1);
     crowd_run(crowd, 10);
@@ -90,13 +88,12 @@ static void the_next_owner_is_told_before_who_releases_is_answered(void **state)
     crowd_close(crowd);
 }
 
-static void many_factories_are_served_as_their_tickets_stand(void **state)
+TEST(many_factories_are_served_as_their_tickets_stand)
 {
     enum { FACTORIES = 20, CALLS = 200 };
     struct crowd *crowd = crowd_begin(FACTORIES, 3);
     struct world *world = crowd->world;
     double last = 0;
-    (void)state;
     ghost_hold(world, "k", 1000000);
     for (int i = 0; i < CALLS; i++) {
         crowd_acquire(crowd, world_pick(world, FACTORIES), "k", &waits)->on_done = crowd_pass_on;
@@ -126,9 +123,8 @@ static void many_factories_are_served_as_their_tickets_stand(void **state)
 
 /* Two tickets in one microsecond, a server's clock that was set back, a score that is taken: the
  * later one stands behind. */
-static void who_comes_later_stands_behind_whatever_the_clock_says(void **state)
+TEST(who_comes_later_stands_behind_whatever_the_clock_says)
 {
-    (void)state;
     for (int64_t jump = -3600000; jump <= 3600000; jump += 3600000) {
         struct crowd *crowd = crowd_begin(4, 3);
         struct world *world = crowd->world;
@@ -163,13 +159,12 @@ static void crowd_comes_again(struct call *call)
 /* More calls than a connection carries at once, which ask again as soon as they are answered, or
  * after a moment: whoever comes, to wait or not, is behind those who came before him, and before
  * those who come again. */
-static void a_crowd_that_never_rests_holds_up_nobody(void **state)
+TEST(a_crowd_that_never_rests_holds_up_nobody)
 {
     static const dlock_options polls = {
         .retry_count = DLOCK_FOREVER, .retry_delay_ms = 1, .no_queue = true};
     static const dlock_options *const others[] = {&no_wait, &polls, &polls};
     static const dlock_options *const comes[] = {&waits, &waits, &no_wait};
-    (void)state;
     for (int i = 0; i < 3; i++) {
         struct crowd *crowd = crowd_begin(1, 2);
         struct world *world = crowd->world;
@@ -195,10 +190,9 @@ static void a_crowd_that_never_rests_holds_up_nobody(void **state)
 
 /* ------------------------------------------------------------------------- the dead in line: F5 */
 
-static void the_dead_are_skipped_in_the_same_release(void **state)
+TEST(the_dead_are_skipped_in_the_same_release)
 {
     static const int dead[] = {1, 5, 127, 128, 129, 300, 1000};
-    (void)state;
     for (size_t i = 0; i < sizeof dead / sizeof *dead; i++) {
         struct crowd *crowd = crowd_begin(1, 3);
         struct world *world = crowd->world;
@@ -227,13 +221,12 @@ static void the_dead_are_skipped_in_the_same_release(void **state)
 }
 
 /* Where nobody gives it back, the asker clears them, 128 with each ask. */
-static void the_dead_before_a_free_lock_are_cleared_by_who_asks(void **state)
+TEST(the_dead_before_a_free_lock_are_cleared_by_who_asks)
 {
     static const struct {
         int dead;
         int asks;
     } cases[] = {{0, 1}, {1, 1}, {127, 1}, {128, 2}, {129, 2}, {256, 3}, {300, 3}, {1000, 8}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct crowd *crowd = crowd_begin(1, 3);
         struct world *world = crowd->world;
@@ -251,7 +244,7 @@ static void the_dead_before_a_free_lock_are_cleared_by_who_asks(void **state)
 
 /* ----------------------------------------------------------------------- a holder that dies: F6 */
 
-static void a_hundred_waiters_of_a_dead_holder_are_no_herd(void **state)
+TEST(a_hundred_waiters_of_a_dead_holder_are_no_herd)
 {
     enum { FACTORIES = 20, CALLS = 100 };
     static const dlock_options patient = {.expiry_ms = 30000, .wait_ms = 600000};
@@ -261,7 +254,6 @@ static void a_hundred_waiters_of_a_dead_holder_are_no_herd(void **state)
     int holder = -1;
     int asks;
     int most = 0;
-    (void)state;
     ghost_hold(world, "k", 3000);
     for (int i = 0; i < CALLS; i++) {
         crowd_acquire(crowd, i % FACTORIES, "k", &patient);
@@ -297,14 +289,13 @@ static void a_hundred_waiters_of_a_dead_holder_are_no_herd(void **state)
 
 /* A short holder behind a long one dies: whoever waits asks again after his own expiry at most, not
  * after what was left of the first. */
-static void the_next_holder_may_die_long_before_the_first_would_have(void **state)
+TEST(the_next_holder_may_die_long_before_the_first_would_have)
 {
     static const dlock_options shortly = {.expiry_ms = 500, .wait_ms = 600000};
     struct crowd *crowd = crowd_begin(2, 3);
     struct world *world = crowd->world;
     struct call *dies;
     struct call *call;
-    (void)state;
     ghost_hold(world, "k", 3600000);
     dies = crowd_acquire(crowd, 0, "k", &shortly);
     crowd_run(crowd, 30);
@@ -323,7 +314,7 @@ static void the_next_holder_may_die_long_before_the_first_would_have(void **stat
 }
 
 /* A pace of one's own comes on top of that: it may be shorter, and never makes it longer. */
-static void a_slow_pace_does_not_make_who_waits_sleep_for_longer(void **state)
+TEST(a_slow_pace_does_not_make_who_waits_sleep_for_longer)
 {
     static const dlock_options shortly = {.expiry_ms = 500, .wait_ms = 600000};
     static const dlock_options slowly = {
@@ -333,7 +324,6 @@ static void a_slow_pace_does_not_make_who_waits_sleep_for_longer(void **state)
     struct call *dies;
     struct call *call;
     int64_t freed;
-    (void)state;
     ghost_hold(world, "k", 3600000);
     dies = crowd_acquire(crowd, 0, "k", &shortly);
     crowd_run(crowd, 30);
@@ -405,9 +395,8 @@ static void foreign_scene(int64_t delay_ms, bool endless)
     crowd_close(crowd);
 }
 
-static void a_foreign_holder_is_polled_and_the_place_is_kept(void **state)
+TEST(a_foreign_holder_is_polled_and_the_place_is_kept)
 {
-    (void)state;
     foreign_scene(0, true);
     foreign_scene(0, false);
     foreign_scene(400, true);
@@ -417,9 +406,8 @@ static void a_foreign_holder_is_polled_and_the_place_is_kept(void **state)
 
 /* ------------------------------------------------------------------------ many that give up: F7 */
 
-static void two_hundred_cancelled_at_once_leave_no_place(void **state)
+TEST(two_hundred_cancelled_at_once_leave_no_place)
 {
-    (void)state;
     for (int64_t later = 0; later <= 100; later += 4) {
         struct crowd *crowd = crowd_begin(5, 2);
         struct world *world = crowd->world;
@@ -452,13 +440,12 @@ static void two_hundred_cancelled_at_once_leave_no_place(void **state)
 }
 
 /* A place in line outlives the lease that would have come of it; so does what is owed of it. */
-static void a_place_in_line_is_owed_for_longer_than_a_lease(void **state)
+TEST(a_place_in_line_is_owed_for_longer_than_a_lease)
 {
     static const dlock_options shortly = {.expiry_ms = 500, .wait_ms = 60000};
     struct crowd *crowd = crowd_begin(1, 2);
     struct world *world = crowd->world;
     struct call *call;
-    (void)state;
     ghost_hold(world, "k", 100000000);
     call = crowd_acquire(crowd, 0, "k", &shortly);
     crowd_run(crowd, 30);
@@ -476,10 +463,9 @@ static void a_place_in_line_is_owed_for_longer_than_a_lease(void **state)
 }
 
 /* A factory has room for DLOCK_DEBT_MAX debts. Further places in line stay until their turn. */
-static void without_memory_every_wait_still_ends(void **state)
+TEST(without_memory_every_wait_still_ends)
 {
     struct crowd *crowd = crowd_begin(0, 2);
-    (void)state;
     crowd_join(crowd, &fake_kernel, &(dlock_config){.reserve_locks = DLOCK_DEBT_MAX + 10});
     ghost_hold(crowd->world, "k", 1000000);
     crowd->factories[0]->alloc = no_memory;
@@ -498,22 +484,6 @@ static void without_memory_every_wait_still_ends(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(three_hundred_started_at_once_are_served_as_they_were_started),
-        cmocka_unit_test(the_next_owner_is_told_before_who_releases_is_answered),
-        cmocka_unit_test(many_factories_are_served_as_their_tickets_stand),
-        cmocka_unit_test(who_comes_later_stands_behind_whatever_the_clock_says),
-        cmocka_unit_test(a_crowd_that_never_rests_holds_up_nobody),
-        cmocka_unit_test(the_dead_are_skipped_in_the_same_release),
-        cmocka_unit_test(the_dead_before_a_free_lock_are_cleared_by_who_asks),
-        cmocka_unit_test(a_hundred_waiters_of_a_dead_holder_are_no_herd),
-        cmocka_unit_test(the_next_holder_may_die_long_before_the_first_would_have),
-        cmocka_unit_test(a_slow_pace_does_not_make_who_waits_sleep_for_longer),
-        cmocka_unit_test(a_foreign_holder_is_polled_and_the_place_is_kept),
-        cmocka_unit_test(two_hundred_cancelled_at_once_leave_no_place),
-        cmocka_unit_test(a_place_in_line_is_owed_for_longer_than_a_lease),
-        cmocka_unit_test(without_memory_every_wait_still_ends),
-    };
     watchdog(300);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

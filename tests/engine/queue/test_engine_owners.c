@@ -18,7 +18,7 @@ static void forge_grant(const char *owner, int fence, int64_t at_us)
     world_forge(&the_world, the_crowd.factories[0], text);
 }
 
-static void any_doubt_retires_the_owner_and_keeps_the_place(void **state)
+TEST(any_doubt_retires_the_owner_and_keeps_the_place)
 {
     static const struct {
         enum fault_kind kind;
@@ -32,7 +32,6 @@ static void any_doubt_retires_the_owner_and_keeps_the_place(void **state)
         {FAULT_ANSWER, SAYS_LATER, false},
         {FAULT_ANSWER, "-NOSCRIPT No matching script\r\n", false},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct call *call = scene_waiter(&waits);
         struct call *second = start(&waits);
@@ -50,11 +49,10 @@ static void any_doubt_retires_the_owner_and_keeps_the_place(void **state)
 }
 
 /* Otherwise the undo would hand the lock to the second waiter. */
-static void the_new_owner_asks_before_the_old_one_is_undone(void **state)
+TEST(the_new_owner_asks_before_the_old_one_is_undone)
 {
     struct call *call = scene_waiter(&waits);
     struct call *second = start(&waits);
-    (void)state;
     world_fault(&the_world, FAULT_CLOSE_AFTER, ASK);
     seen_next(ASK);
     ghost_release(&the_world);
@@ -78,9 +76,8 @@ static void grant_overtakes_reply(const dlock_options *options)
     scene_end();
 }
 
-static void a_grant_waits_for_the_reply_that_it_overtook(void **state)
+TEST(a_grant_waits_for_the_reply_that_it_overtook)
 {
-    (void)state;
     grant_overtakes_reply(&waits);
     grant_overtakes_reply(&reads);
 }
@@ -105,17 +102,15 @@ static void ticket_vanishes(const dlock_options *options)
     }
 }
 
-static void a_vanished_ticket_retires_its_owner(void **state)
+TEST(a_vanished_ticket_retires_its_owner)
 {
-    (void)state;
     ticket_vanishes(&waits);
     ticket_vanishes(&reads);
 }
 
-static void a_break_wins_against_the_reply_that_it_overtook(void **state)
+TEST(a_break_wins_against_the_reply_that_it_overtook)
 {
     static const int commands[] = {ASK, EXTEND};
-    (void)state;
     for (size_t i = 0; i < COUNT(commands); i++) {
         struct call *call = scene_waiter(commands[i] == ASK ? &waits : &confirms);
         world_delete(&the_world, "k");
@@ -129,9 +124,8 @@ static void a_break_wins_against_the_reply_that_it_overtook(void **state)
     }
 }
 
-static void a_missed_grant_costs_the_place_only_if_its_lease_was_full(void **state)
+TEST(a_missed_grant_costs_the_place_only_if_its_lease_was_full)
 {
-    (void)state;
     for (int waited = 0; waited <= 3000; waited += 3000) {
         struct call *call = scene_waiter(&confirms);
         run(waited);
@@ -146,7 +140,7 @@ static void a_missed_grant_costs_the_place_only_if_its_lease_was_full(void **sta
     }
 }
 
-static void a_grant_that_no_script_can_have_sent_gives_no_lock(void **state)
+TEST(a_grant_that_no_script_can_have_sent_gives_no_lock)
 {
     static const struct {
         dlock_options options;
@@ -158,7 +152,6 @@ static void a_grant_that_no_script_can_have_sent_gives_no_lock(void **state)
         {{.wait_ms = AGES, .no_queue = true}, 7, 0},
         {{.wait_ms = AGES}, 7, 2 * SETTLE},   /* older than the last refusal */
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         scene_waiter(&waits);   /* opens the inbox */
         struct call *call = start(&cases[i].options);
@@ -171,10 +164,9 @@ static void a_grant_that_no_script_can_have_sent_gives_no_lock(void **state)
     }
 }
 
-static void a_grant_with_an_extreme_time_gives_no_lock(void **state)
+TEST(a_grant_with_an_extreme_time_gives_no_lock)
 {
     static const int64_t times[] = {1, 2 * WORLD_WALL_US, DLOCKI_NUMBER_MAX - 1, INT64_MAX};
-    (void)state;
     for (size_t i = 0; i < COUNT(times); i++) {
         struct call *call = scene_waiter(&waits);
         forge_grant(seen_last(ASK)->owner, 7, times[i]);
@@ -185,10 +177,9 @@ static void a_grant_with_an_extreme_time_gives_no_lock(void **state)
 }
 
 /* A server that is out of memory refuses without a word about the ticket. */
-static void a_refusal_without_a_place_dates_no_grant(void **state)
+TEST(a_refusal_without_a_place_dates_no_grant)
 {
     struct call *call = scene_waiter(&waits);
-    (void)state;
     world_switches(&the_world)->out_of_memory = true;
     assert_int_equal(seen_next(ASK)->place, 0);
     world_switches(&the_world)->out_of_memory = false;
@@ -199,10 +190,9 @@ static void a_refusal_without_a_place_dates_no_grant(void **state)
     scene_end();
 }
 
-static void a_confirmed_lease_counts_from_before_the_extend_was_sent(void **state)
+TEST(a_confirmed_lease_counts_from_before_the_extend_was_sent)
 {
     struct call *call = scene_waiter(&confirms);
-    (void)state;
     reply_late(EXTEND, 50);
     ghost_release(&the_world);
     crowd_finish(&the_crowd, call);
@@ -211,9 +201,8 @@ static void a_confirmed_lease_counts_from_before_the_extend_was_sent(void **stat
     scene_end();
 }
 
-static void a_reply_that_is_read_after_its_lease_does_not_end_the_wait(void **state)
+TEST(a_reply_that_is_read_after_its_lease_does_not_end_the_wait)
 {
-    (void)state;
     for (int confirmed = 0; confirmed < 2; confirmed++) {
         struct call *call = scene_waiter(confirmed ? &confirms : &waits);
         world_delete(&the_world, "k");
@@ -227,9 +216,8 @@ static void a_reply_that_is_read_after_its_lease_does_not_end_the_wait(void **st
 }
 
 /* WAIT covers only what its own connection has written. */
-static void replicas_confirm_a_hand_off_through_an_extend(void **state)
+TEST(replicas_confirm_a_hand_off_through_an_extend)
 {
-    (void)state;
     for (int message_lost = 0; message_lost < 2; message_lost++) {
         crowd_join(crowd_begin(0, LATENCY), &fake_kernel, &(dlock_config){.replicas = 1});
         world_switches(&the_world)->replicas = 1;
@@ -246,10 +234,9 @@ static void replicas_confirm_a_hand_off_through_an_extend(void **state)
     }
 }
 
-static void the_release_removes_a_ticket_that_the_last_ask_did_not_name(void **state)
+TEST(the_release_removes_a_ticket_that_the_last_ask_did_not_name)
 {
     struct call *call = scene_waiter(&waits);
-    (void)state;
     world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
     world_cut_inbox(&the_world);
     world_delete(&the_world, "k");
@@ -261,9 +248,8 @@ static void the_release_removes_a_ticket_that_the_last_ask_did_not_name(void **s
 }
 
 /* A replica that missed the hand-off has the ticket instead of the lock. */
-static void a_lock_that_the_server_denies_is_undone_only_if_it_had_a_ticket(void **state)
+TEST(a_lock_that_the_server_denies_is_undone_only_if_it_had_a_ticket)
 {
-    (void)state;
     for (int queued = 0; queued < 2; queued++) {
         struct call *call = queued ? scene_waiter(&waits) : scene_holder(&waits);
         ghost_release(&the_world);
@@ -277,10 +263,9 @@ static void a_lock_that_the_server_denies_is_undone_only_if_it_had_a_ticket(void
     }
 }
 
-static void a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed(void **state)
+TEST(a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed)
 {
     enum { DATED, CLOCK_SET, RECONNECTED, WAYS };
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         struct call *call = scene_waiter(&waits);
         run(seen_last(ASK)->at + 2000 - the_world.now);
@@ -300,10 +285,9 @@ static void a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed(void **sta
 }
 
 /* Without an inbox the new owner gets no ticket, so the undo could hand it nothing. */
-static void without_an_inbox_the_old_owner_is_undone_first(void **state)
+TEST(without_an_inbox_the_old_owner_is_undone_first)
 {
     struct call *call = scene_waiter(&waits);
-    (void)state;
     world_fault(&the_world, FAULT_DEAF, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
     world_cut_inbox(&the_world);
     world_fault(&the_world, FAULT_CLOSE_AFTER, ASK);
@@ -317,23 +301,5 @@ static void without_an_inbox_the_old_owner_is_undone_first(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(any_doubt_retires_the_owner_and_keeps_the_place),
-        cmocka_unit_test(the_new_owner_asks_before_the_old_one_is_undone),
-        cmocka_unit_test(a_grant_waits_for_the_reply_that_it_overtook),
-        cmocka_unit_test(a_vanished_ticket_retires_its_owner),
-        cmocka_unit_test(a_break_wins_against_the_reply_that_it_overtook),
-        cmocka_unit_test(a_missed_grant_costs_the_place_only_if_its_lease_was_full),
-        cmocka_unit_test(a_grant_that_no_script_can_have_sent_gives_no_lock),
-        cmocka_unit_test(a_grant_with_an_extreme_time_gives_no_lock),
-        cmocka_unit_test(a_refusal_without_a_place_dates_no_grant),
-        cmocka_unit_test(a_confirmed_lease_counts_from_before_the_extend_was_sent),
-        cmocka_unit_test(a_reply_that_is_read_after_its_lease_does_not_end_the_wait),
-        cmocka_unit_test(replicas_confirm_a_hand_off_through_an_extend),
-        cmocka_unit_test(the_release_removes_a_ticket_that_the_last_ask_did_not_name),
-        cmocka_unit_test(a_lock_that_the_server_denies_is_undone_only_if_it_had_a_ticket),
-        cmocka_unit_test(a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed),
-        cmocka_unit_test(without_an_inbox_the_old_owner_is_undone_first),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -8,7 +8,7 @@ static int64_t next_pause(void)
     return seen_next(ASK)->at - from - TRIP;
 }
 
-static void the_pause_follows_the_options_the_place_and_the_holder(void **state)
+TEST(the_pause_follows_the_options_the_place_and_the_holder)
 {
     static const struct {
         dlock_options options;
@@ -30,7 +30,6 @@ static void the_pause_follows_the_options_the_place_and_the_holder(void **state)
         {{.wait_ms = AGES}, 10, true, 250, 450},
         {{.wait_ms = AGES, .retry_delay_ms = 300}, 2, true, 300, 300},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct world *world = crowd_begin(1, LATENCY)->world;
         int64_t spread = cases[i].most - cases[i].least;
@@ -53,9 +52,8 @@ static void the_pause_follows_the_options_the_place_and_the_holder(void **state)
     }
 }
 
-static void waiters_ask_one_after_the_other_when_the_lease_ends(void **state)
+TEST(waiters_ask_one_after_the_other_when_the_lease_ends)
 {
-    (void)state;
     for (int ahead = 0; ahead < 3; ahead++) {
         struct world *world = crowd_begin(1, LATENCY)->world;
         ghost_hold(world, "k", 700);
@@ -68,7 +66,7 @@ static void waiters_ask_one_after_the_other_when_the_lease_ends(void **state)
     }
 }
 
-static void a_wait_is_bounded_by_attempts_by_time_or_by_both(void **state)
+TEST(a_wait_is_bounded_by_attempts_by_time_or_by_both)
 {
     static const struct {
         int32_t count;
@@ -88,7 +86,6 @@ static void a_wait_is_bounded_by_attempts_by_time_or_by_both(void **state)
         {0, DLOCK_FOREVER, 10, DLOCK_OK},
         {INT32_MAX, INT64_MAX, 10, DLOCK_OK},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         for (int queues = 0; queues < 2; queues++) {
             const dlock_options options = {.retry_count = cases[i].count,
@@ -109,10 +106,9 @@ static void a_wait_is_bounded_by_attempts_by_time_or_by_both(void **state)
     }
 }
 
-static void the_last_reply_decides_between_busy_and_unreachable(void **state)
+TEST(the_last_reply_decides_between_busy_and_unreachable)
 {
     static const char *const errors[] = {SAYS_LATER, SAYS_UNKNOWN};
-    (void)state;
     for (int way = 0; way < 8; way++) {
         bool fails_last = way & 1;
         bool timed = way & 2;
@@ -132,9 +128,8 @@ static void the_last_reply_decides_between_busy_and_unreachable(void **state)
     }
 }
 
-static void a_wait_that_ends_in_a_long_silence_is_unreachable(void **state)
+TEST(a_wait_that_ends_in_a_long_silence_is_unreachable)
 {
-    (void)state;
     for (int silence = 100; silence <= 400; silence += 300) {
         struct call *call = scene_waiter(&(dlock_options){.wait_ms = 2500 + silence});
         world_fault(&the_world, FAULT_STOP, ASK)->delay_ms = 500;
@@ -144,10 +139,9 @@ static void a_wait_that_ends_in_a_long_silence_is_unreachable(void **state)
     }
 }
 
-static void a_coarse_clock_does_not_shorten_a_wait(void **state)
+TEST(a_coarse_clock_does_not_shorten_a_wait)
 {
     dlocki_kernel coarse = fake_kernel;
-    (void)state;
     coarse.grain_ms = 4;
     crowd_join(crowd_begin(0, LATENCY), &coarse, NULL);
     ghost_hold(&the_world, "k", AGES);
@@ -157,9 +151,8 @@ static void a_coarse_clock_does_not_shorten_a_wait(void **state)
     scene_end();
 }
 
-static void one_attempt_removes_dead_waiters_for_eight_rounds(void **state)
+TEST(one_attempt_removes_dead_waiters_for_eight_rounds)
 {
-    (void)state;
     for (int rounds = 7; rounds <= 8; rounds++) {
         world_answer(crowd_begin(1, LATENCY)->world, ASK, "*1\r\n:2\r\n")->times = rounds;
         struct call *call = start(&(dlock_options){.expiry_ms = LEASE});
@@ -170,10 +163,9 @@ static void one_attempt_removes_dead_waiters_for_eight_rounds(void **state)
     }
 }
 
-static void a_waiter_without_an_inbox_polls_ever_more_slowly(void **state)
+TEST(a_waiter_without_an_inbox_polls_ever_more_slowly)
 {
     int64_t most = 0;
-    (void)state;
     scene_waiter(&(dlock_options){.wait_ms = AGES});
     the_world.addresses[0].now_errno = ECONNREFUSED;
     world_cut_inbox(&the_world);
@@ -185,10 +177,9 @@ static void a_waiter_without_an_inbox_polls_ever_more_slowly(void **state)
     scene_end();
 }
 
-static void a_waiter_that_fails_open_leaves_the_line(void **state)
+TEST(a_waiter_that_fails_open_leaves_the_line)
 {
     struct call *call = scene_waiter(&(dlock_options){.wait_ms = 3000, .fail_open = true});
-    (void)state;
     world_answer(&the_world, ASK, SAYS_LATER)->times = 0;
     run(3000);
     assert_true(dlock_is_degraded(&call->lock));
@@ -196,9 +187,8 @@ static void a_waiter_that_fails_open_leaves_the_line(void **state)
     scene_end();
 }
 
-static void a_subscription_during_an_ask_leads_to_another_ask_at_once(void **state)
+TEST(a_subscription_during_an_ask_leads_to_another_ask_at_once)
 {
-    (void)state;
     ghost_hold(crowd_begin(1, LATENCY)->world, "k", AGES);
     reply_late(DLOCKI_COMMAND_SUBSCRIBE, 100);
     start(&(dlock_options){.wait_ms = AGES, .retry_delay_ms = 2000});
@@ -213,17 +203,5 @@ static void a_subscription_during_an_ask_leads_to_another_ask_at_once(void **sta
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_pause_follows_the_options_the_place_and_the_holder),
-        cmocka_unit_test(waiters_ask_one_after_the_other_when_the_lease_ends),
-        cmocka_unit_test(a_wait_is_bounded_by_attempts_by_time_or_by_both),
-        cmocka_unit_test(the_last_reply_decides_between_busy_and_unreachable),
-        cmocka_unit_test(a_wait_that_ends_in_a_long_silence_is_unreachable),
-        cmocka_unit_test(a_coarse_clock_does_not_shorten_a_wait),
-        cmocka_unit_test(one_attempt_removes_dead_waiters_for_eight_rounds),
-        cmocka_unit_test(a_waiter_without_an_inbox_polls_ever_more_slowly),
-        cmocka_unit_test(a_waiter_that_fails_open_leaves_the_line),
-        cmocka_unit_test(a_subscription_during_an_ask_leads_to_another_ask_at_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

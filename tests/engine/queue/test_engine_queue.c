@@ -193,10 +193,9 @@ static void cancel_once(enum scenario scenario, int at, int64_t due_ms, bool *be
     scene_end(crowd, victim, next);
 }
 
-static void a_cancel_at_every_call_of_the_kernel_is_the_end_at_once(void **state)
+TEST(a_cancel_at_every_call_of_the_kernel_is_the_end_at_once)
 {
     int all = 0;
-    (void)state;
     for (int scenario = 0; scenario < SCENARIOS; scenario++) {
         bool beyond = false;
         int at = 0;
@@ -209,9 +208,8 @@ static void a_cancel_at_every_call_of_the_kernel_is_the_end_at_once(void **state
     assert_true(all > 80);
 }
 
-static void a_cancel_at_every_millisecond_is_the_end_at_once(void **state)
+TEST(a_cancel_at_every_millisecond_is_the_end_at_once)
 {
-    (void)state;
     for (int scenario = 0; scenario < SCENARIOS; scenario++) {
         bool beyond = false;
         int64_t at = 0;
@@ -224,11 +222,10 @@ static void a_cancel_at_every_millisecond_is_the_end_at_once(void **state)
 
 /* wait_ms ends within a call of the kernel that takes long, as where the machine is busy. What came
  * meanwhile is looked at first: then it may be ours all the same. */
-static void a_stall_at_every_call_of_the_kernel_ends_the_call_with_it(void **state)
+TEST(a_stall_at_every_call_of_the_kernel_ends_the_call_with_it)
 {
     static const dlock_options options = {.expiry_ms = 10000, .wait_ms = WAIT};
     int answers[2] = {0, 0};
-    (void)state;
     for (int scenario = 0; scenario < SCENARIOS; scenario++) {
         bool beyond = false;
         for (int at = 1; !beyond; at++) {
@@ -272,9 +269,8 @@ static int code_at(enum scenario scenario, int64_t wait)
     }
 }
 
-static void wait_ms_of_every_length_ends_on_time(void **state)
+TEST(wait_ms_of_every_length_ends_on_time)
 {
-    (void)state;
     for (int scenario = 0; scenario < SCENARIOS; scenario++) {
         bool beyond = false;
         for (int64_t wait = 1; !beyond; wait++) {
@@ -320,9 +316,8 @@ static size_t place_of(struct world *world, const struct call *call, double *sco
     return 0;
 }
 
-static void an_inbox_lost_at_every_moment_keeps_the_place(void **state)
+TEST(an_inbox_lost_at_every_moment_keeps_the_place)
 {
-    (void)state;
     for (int64_t at = 1; at <= 60; at++) {
         struct crowd *crowd = crowd_begin(2, LATENCY);
         struct call *first = crowd_call(crowd, 0);
@@ -358,9 +353,8 @@ static void an_inbox_lost_at_every_moment_keeps_the_place(void **state)
 }
 
 /* Nobody can be told then: the lock is free, and who waited asks when the inbox stands again. */
-static void a_release_while_the_inbox_is_lost_is_found_by_asking(void **state)
+TEST(a_release_while_the_inbox_is_lost_is_found_by_asking)
 {
-    (void)state;
     for (int64_t at = 1; at <= 60; at++) {
         for (int64_t later = 0; later <= 40; later += 8) {
             struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -378,10 +372,9 @@ static void a_release_while_the_inbox_is_lost_is_found_by_asking(void **state)
     }
 }
 
-static void a_grant_that_is_not_told_is_found_by_the_next_ask(void **state)
+TEST(a_grant_that_is_not_told_is_found_by_the_next_ask)
 {
     static const dlock_options options = {.expiry_ms = 4000, .wait_ms = 60000};
-    (void)state;
     for (int64_t released = 1; released < 4200; released += 37) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct call *call;
@@ -407,7 +400,7 @@ static void a_grant_that_is_not_told_is_found_by_the_next_ask(void **state)
     }
 }
 
-static void a_line_that_was_deleted_is_joined_again_with_the_old_place(void **state)
+TEST(a_line_that_was_deleted_is_joined_again_with_the_old_place)
 {
     static const dlock_options options = {.expiry_ms = 5000, .wait_ms = 60000};
     struct crowd *crowd = crowd_begin(2, LATENCY);
@@ -416,7 +409,6 @@ static void a_line_that_was_deleted_is_joined_again_with_the_old_place(void **st
     struct call *second = crowd_call(crowd, 1);
     double before = 0;
     double after = 0;
-    (void)state;
     first->on_done = crowd_pass_on;
     ghost_hold(world, "k", 1000000);
     crowd_start(first, "k", &options);
@@ -442,10 +434,9 @@ static void a_line_that_was_deleted_is_joined_again_with_the_old_place(void **st
 
 /* The server counts its inbox, but the process is stopped: what it is given lapses, the others go
  * on, and it does not believe it has the lock when it wakes. */
-static void a_waiter_that_is_stopped_costs_one_lease_and_is_not_fooled(void **state)
+TEST(a_waiter_that_is_stopped_costs_one_lease_and_is_not_fooled)
 {
     static const dlock_options options = {.expiry_ms = 2000, .wait_ms = 60000};
-    (void)state;
     for (int64_t asleep = 100; asleep < 6000; asleep += 190) {
         struct crowd *crowd = crowd_begin(2, LATENCY);
         struct world *world = crowd->world;
@@ -486,11 +477,10 @@ static void a_waiter_that_is_stopped_costs_one_lease_and_is_not_fooled(void **st
 }
 
 /* Its ask was under way without a ticket when the inbox came to stand: it asks again at once. */
-static void who_asked_before_the_inbox_stood_lines_up_at_once(void **state)
+TEST(who_asked_before_the_inbox_stood_lines_up_at_once)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct fault *fault = world_fault(crowd->world, FAULT_DELAY, DLOCKI_COMMAND_ASK);
-    (void)state;
     fault->delay_ms = 30;
     fault->skip = 1;
     ghost_hold(crowd->world, "k", 1000000);
@@ -508,13 +498,12 @@ static void who_asked_before_the_inbox_stood_lines_up_at_once(void **state)
 }
 
 /* Somebody waits for an inbox that never comes to stand. A free lock needs none. */
-static void an_inbox_that_has_failed_holds_up_nobody(void **state)
+TEST(an_inbox_that_has_failed_holds_up_nobody)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct call *call;
     struct call *other;
     int64_t began;
-    (void)state;
     world_fault(crowd->world, FAULT_DEAF, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
     ghost_hold(crowd->world, "k", 1000000);
     call = crowd_acquire(crowd, 0, "k", &waits);
@@ -531,7 +520,7 @@ static void an_inbox_that_has_failed_holds_up_nobody(void **state)
     crowd_close(crowd);
 }
 
-static void a_silent_inbox_is_found_out_and_replaced(void **state)
+TEST(a_silent_inbox_is_found_out_and_replaced)
 {
     static const dlock_options options = {.expiry_ms = 5000, .wait_ms = 60000};
     struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -540,7 +529,6 @@ static void a_silent_inbox_is_found_out_and_replaced(void **state)
     struct call *other;
     int64_t began;
     int pings = 0;
-    (void)state;
     ghost_hold(world, "k", 1000000);
     ghost_hold(world, "j", 1000000);
     call = crowd_acquire(crowd, 0, "k", &options);
@@ -565,9 +553,8 @@ static void a_silent_inbox_is_found_out_and_replaced(void **state)
     crowd_close(crowd);
 }
 
-static void while_no_inbox_can_be_had_it_is_asked_at_a_pace(void **state)
+TEST(while_no_inbox_can_be_had_it_is_asked_at_a_pace)
 {
-    (void)state;
     for (int64_t released = 100; released < 8000; released += 790) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct call *call;
@@ -588,10 +575,9 @@ static void while_no_inbox_can_be_had_it_is_asked_at_a_pace(void **state)
     }
 }
 
-static void an_inbox_that_is_closed_at_once_is_not_hammered(void **state)
+TEST(an_inbox_that_is_closed_at_once_is_not_hammered)
 {
     static const dlock_options options = {.expiry_ms = 5000, .wait_ms = 10000};
-    (void)state;
     for (int64_t released = 0; released <= 9000; released += 1000) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -627,9 +613,8 @@ static void an_inbox_that_is_closed_at_once_is_not_hammered(void **state)
 
 /* A server that was stopped reads the newest connection first: what gives a place up comes only
  * behind an answer, so that the ask of an older connection cannot come after it. */
-static void an_ask_that_a_stopped_server_finds_late_leaves_no_place(void **state)
+TEST(an_ask_that_a_stopped_server_finds_late_leaves_no_place)
 {
-    (void)state;
     for (int64_t at = 1; at <= 24; at++) {
         for (int64_t later = 100; later <= 2500; later += 800) {
             struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -663,13 +648,12 @@ static void ignore_answer(dlock_lock *lock, bool answer, void *user)
 }
 
 /* The network is so slow that these waiters need two time-outs to leave. */
-static void close_removes_more_waiters_than_fit_into_one_time_out(void **state)
+TEST(close_removes_more_waiters_than_fit_into_one_time_out)
 {
     enum { WAITERS = 2500 };
     static const dlock_options patient = {.wait_ms = DLOCK_FOREVER};
     static dlock_lock locks[WAITERS];
     struct crowd *crowd = crowd_begin(1, 1);
-    (void)state;
     ghost_hold(crowd->world, "k", 1000000);
     for (int i = 0; i < WAITERS; i++) {
         assert_true(dlock_acquire_start(crowd->factories[0], &locks[i], "k", &patient,
@@ -683,13 +667,12 @@ static void close_removes_more_waiters_than_fit_into_one_time_out(void **state)
 }
 
 /* As when fs.epoll.max_user_watches is reached: before dlock_fd is first called, or later. */
-static void a_descriptor_that_cannot_watch_is_refused_or_works(void **state)
+TEST(a_descriptor_that_cannot_watch_is_refused_or_works)
 {
     static const dlock_options patient = {.wait_ms = DLOCK_FOREVER};
     struct crowd *crowd = crowd_begin(1, 1);
     dlock_factory *second = world_open(crowd->world, NULL);
     struct call *call;
-    (void)state;
     crowd->world->no_watches = true;
     assert_int_equal(dlock_fd(second), -1);
     dlock_close(second);
@@ -704,25 +687,6 @@ static void a_descriptor_that_cannot_watch_is_refused_or_works(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_cancel_at_every_call_of_the_kernel_is_the_end_at_once),
-        cmocka_unit_test(a_cancel_at_every_millisecond_is_the_end_at_once),
-        cmocka_unit_test(a_stall_at_every_call_of_the_kernel_ends_the_call_with_it),
-        cmocka_unit_test(wait_ms_of_every_length_ends_on_time),
-        cmocka_unit_test(an_inbox_lost_at_every_moment_keeps_the_place),
-        cmocka_unit_test(a_release_while_the_inbox_is_lost_is_found_by_asking),
-        cmocka_unit_test(a_grant_that_is_not_told_is_found_by_the_next_ask),
-        cmocka_unit_test(a_line_that_was_deleted_is_joined_again_with_the_old_place),
-        cmocka_unit_test(a_waiter_that_is_stopped_costs_one_lease_and_is_not_fooled),
-        cmocka_unit_test(who_asked_before_the_inbox_stood_lines_up_at_once),
-        cmocka_unit_test(an_inbox_that_has_failed_holds_up_nobody),
-        cmocka_unit_test(a_silent_inbox_is_found_out_and_replaced),
-        cmocka_unit_test(while_no_inbox_can_be_had_it_is_asked_at_a_pace),
-        cmocka_unit_test(an_inbox_that_is_closed_at_once_is_not_hammered),
-        cmocka_unit_test(an_ask_that_a_stopped_server_finds_late_leaves_no_place),
-        cmocka_unit_test(close_removes_more_waiters_than_fit_into_one_time_out),
-        cmocka_unit_test(a_descriptor_that_cannot_watch_is_refused_or_works),
-    };
     watchdog(300);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -50,9 +50,8 @@ static void start_extend(struct call *call, int64_t lease_ms)
 
 /* -------------------------------------------------------------------------------------- acquire */
 
-static void each_call_is_one_command_for_each_server_and_one_round_trip(void **state)
+TEST(each_call_is_one_command_for_each_server_and_one_round_trip)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin(".....", 1);
     dlock_lock *lock = new_handle();
     works_again(factory, "k");
@@ -90,9 +89,8 @@ static void check_acquire(const char *servers)
     quorum_end();
 }
 
-static void an_acquire_needs_a_majority_of_the_configured_servers(void **state)
+TEST(an_acquire_needs_a_majority_of_the_configured_servers)
 {
-    (void)state;
     for_each_mixture(".hks", check_acquire);
     check_acquire("bb...");
     check_acquire("bb..b");
@@ -101,9 +99,8 @@ static void an_acquire_needs_a_majority_of_the_configured_servers(void **state)
     check_acquire("hksb....h");
 }
 
-static void a_call_ends_with_the_reply_that_decides_it(void **state)
+TEST(a_call_ends_with_the_reply_that_decides_it)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin(".....", 1);
     dlock_lock *lock = new_handle();
     works_again(factory, "k");
@@ -121,9 +118,8 @@ static void a_call_ends_with_the_reply_that_decides_it(void **state)
     quorum_end();
 }
 
-static void the_owner_is_that_of_a_server_that_granted_the_lock(void **state)
+TEST(the_owner_is_that_of_a_server_that_granted_the_lock)
 {
-    (void)state;
     struct call *call = quorum_holder("hk...", ONCE);
     int matches = 0;
     for (int i = 2; i < 5; i++) {
@@ -133,9 +129,8 @@ static void the_owner_is_that_of_a_server_that_granted_the_lock(void **state)
     quorum_end();
 }
 
-static void a_grant_that_has_expired_does_not_count(void **state)
+TEST(a_grant_that_has_expired_does_not_count)
 {
-    (void)state;
     works_again(quorum_begin("kk...", 1), "k");
     several_cut(4, ANY_SIDE);
     server_at(4)->delay_ms = 300;
@@ -146,9 +141,8 @@ static void a_grant_that_has_expired_does_not_count(void **state)
     quorum_end();
 }
 
-static void a_hung_minority_costs_no_time_and_a_bounded_number_of_debts(void **state)
+TEST(a_hung_minority_costs_no_time_and_a_bounded_number_of_debts)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin(".....", 1);
     works_again(factory, "k");
     strike("s..s.");
@@ -165,9 +159,8 @@ static void a_hung_minority_costs_no_time_and_a_bounded_number_of_debts(void **s
     quorum_end();
 }
 
-static void the_first_attempt_after_a_server_has_returned_waits_for_its_vote(void **state)
+TEST(the_first_attempt_after_a_server_has_returned_waits_for_its_vote)
 {
-    (void)state;
     for (int stopped = 0; stopped <= 1; stopped++) {
         dlock_factory *factory = quorum_begin(stopped ? "s.." : "k..", 1);
         set_distances("100", 2);
@@ -180,9 +173,8 @@ static void the_first_attempt_after_a_server_has_returned_waits_for_its_vote(voi
     }
 }
 
-static void a_hung_majority_is_unreachable_within_the_command_timeout(void **state)
+TEST(a_hung_majority_is_unreachable_within_the_command_timeout)
 {
-    (void)state;
     works_again(quorum_begin(".....", 1), "k");
     strike("s.s.s");
     struct call *call = ask_for(0, ONCE);
@@ -208,9 +200,8 @@ static void check_fail_open(const char *servers)
     quorum_end();
 }
 
-static void fail_open_needs_a_silent_majority_and_no_sign_of_a_holder(void **state)
+TEST(fail_open_needs_a_silent_majority_and_no_sign_of_a_holder)
 {
-    (void)state;
     for_each_mixture(".hks", check_fail_open);
     quorum_begin("rrr..", 1);
     struct call *call = ask_for(0, WITH(.fail_open = true));
@@ -218,9 +209,8 @@ static void fail_open_needs_a_silent_majority_and_no_sign_of_a_holder(void **sta
     quorum_end();
 }
 
-static void a_wait_that_ends_during_an_attempt_uses_the_replies_so_far(void **state)
+TEST(a_wait_that_ends_during_an_attempt_uses_the_replies_so_far)
 {
-    (void)state;
     static const struct {
         const char *servers;
         int code;
@@ -233,9 +223,8 @@ static void a_wait_that_ends_during_an_attempt_uses_the_replies_so_far(void **st
     }
 }
 
-static void a_silent_minority_never_makes_a_lock_degraded(void **state)
+TEST(a_silent_minority_never_makes_a_lock_degraded)
 {
-    (void)state;
     quorum_begin("ss...", 1);
     for (int i = 0; i < 8; i++) {
         struct call *call = holder_in(0, WITH(.fail_open = true));
@@ -278,9 +267,8 @@ static void check_extend(const char *servers)
     quorum_end();
 }
 
-static void an_extend_is_lost_only_if_no_majority_can_have_the_lock(void **state)
+TEST(an_extend_is_lost_only_if_no_majority_can_have_the_lock)
 {
-    (void)state;
     for_each_mixture(".dks", check_extend);
 }
 
@@ -295,15 +283,13 @@ static void check_release(const char *servers)
     quorum_end();
 }
 
-static void a_release_is_lost_only_if_no_majority_can_have_had_the_lock(void **state)
+TEST(a_release_is_lost_only_if_no_majority_can_have_had_the_lock)
 {
-    (void)state;
     for_each_mixture(".dks", check_release);
 }
 
-static void a_late_reply_to_one_extend_does_not_count_for_the_next(void **state)
+TEST(a_late_reply_to_one_extend_does_not_count_for_the_next)
 {
-    (void)state;
     dlock_lock *lock = &quorum_holder(".....", ONCE)->lock;
     set_distances("11000", 50);
     assert_yes(dlock_extend(lock, LEASE), lock);
@@ -313,9 +299,8 @@ static void a_late_reply_to_one_extend_does_not_count_for_the_next(void **state)
     quorum_end();
 }
 
-static void a_grant_that_comes_after_the_acquire_has_ended_still_counts(void **state)
+TEST(a_grant_that_comes_after_the_acquire_has_ended_still_counts)
 {
-    (void)state;
     quorum_begin(".....", 1);
     set_distances("11000", 50);
     dlock_lock *lock = &holder_in(0, ONCE)->lock;
@@ -326,9 +311,8 @@ static void a_grant_that_comes_after_the_acquire_has_ended_still_counts(void **s
     quorum_end();
 }
 
-static void a_failed_release_can_be_repeated(void **state)
+TEST(a_failed_release_can_be_repeated)
 {
-    (void)state;
     for (int pause = 0; pause <= BOUND; pause += BOUND) {
         dlock_lock *lock = &struck_holder("kkk..")->lock;
         assert_no(dlock_release(lock), lock, DLOCK_UNREACHABLE);
@@ -346,9 +330,8 @@ static void a_failed_release_can_be_repeated(void **state)
     }
 }
 
-static void a_repeated_release_does_not_wait_for_the_debts_of_other_keys(void **state)
+TEST(a_repeated_release_does_not_wait_for_the_debts_of_other_keys)
 {
-    (void)state;
     dlock_lock *lock = &quorum_holder("...", ONCE)->lock;
     struct call *others[] = {crowd_take(&the_crowd, 0, "a", ONCE),
                              crowd_take(&the_crowd, 0, "kk", ONCE)};
@@ -363,9 +346,8 @@ static void a_repeated_release_does_not_wait_for_the_debts_of_other_keys(void **
     quorum_end();
 }
 
-static void a_handle_is_free_after_any_release(void **state)
+TEST(a_handle_is_free_after_any_release)
 {
-    (void)state;
     static const char *const scenes[] = {".....", "ss...", "kkk..", "sss.."};
     for (size_t i = 0; i < 2 * COUNT(scenes); i++) {
         dlock_lock *lock = calloc(1, sizeof *lock);
@@ -382,9 +364,8 @@ static void a_handle_is_free_after_any_release(void **state)
 }
 
 /* No later call drives the factory, so the call itself has to send the releases. */
-static void a_blocking_call_leaves_nothing_on_the_slower_servers(void **state)
+TEST(a_blocking_call_leaves_nothing_on_the_slower_servers)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin(".....", 1);
     dlock_lock *lock = new_handle();
     works_again(factory, "k");
@@ -400,9 +381,8 @@ static void a_blocking_call_leaves_nothing_on_the_slower_servers(void **state)
 }
 
 /* Their replies wait in the sockets, or their connections are not even ready. */
-static void an_extend_can_use_the_servers_that_were_too_slow_for_a_blocking_acquire(void **state)
+TEST(an_extend_can_use_the_servers_that_were_too_slow_for_a_blocking_acquire)
 {
-    (void)state;
     for (int i = 0; i < 6; i++) {
         dlock_factory *factory = quorum_begin(".....", 1);
         dlock_lock *lock = new_handle();
@@ -420,9 +400,8 @@ static void an_extend_can_use_the_servers_that_were_too_slow_for_a_blocking_acqu
     }
 }
 
-static void release_after_sets_the_lease_on_every_server(void **state)
+TEST(release_after_sets_the_lease_on_every_server)
 {
-    (void)state;
     for (int delay = LEASE / 10; delay <= 2 * LEASE; delay *= 20) {
         dlock_lock *lock = &quorum_holder(".....", RENEWED)->lock;
         set_distances("10001", 5);
@@ -436,9 +415,8 @@ static void release_after_sets_the_lease_on_every_server(void **state)
     }
 }
 
-static void a_failed_release_after_keeps_the_lock_with_the_shorter_validity(void **state)
+TEST(a_failed_release_after_keeps_the_lock_with_the_shorter_validity)
 {
-    (void)state;
     dlock_lock *lock = &struck_holder("kkk..")->lock;
     assert_no(dlock_release_after(lock, LEASE / 2), lock, DLOCK_UNREACHABLE);
     assert_in_range(dlock_remaining_ms(lock), 1, LEASE / 2);
@@ -448,9 +426,8 @@ static void a_failed_release_after_keeps_the_lock_with_the_shorter_validity(void
     quorum_end();
 }
 
-static void a_forgotten_lock_is_neither_renewed_nor_released(void **state)
+TEST(a_forgotten_lock_is_neither_renewed_nor_released)
 {
-    (void)state;
     quorum_begin(".....", 2);
     dlock_forget(&holder_in(1, RENEWED)->lock);
     int served = the_world.served;
@@ -465,9 +442,8 @@ static void a_forgotten_lock_is_neither_renewed_nor_released(void **state)
 
 /* ----------------------------------------------------------------------------- renewal and loss */
 
-static void a_lock_expires_with_its_validity(void **state)
+TEST(a_lock_expires_with_its_validity)
 {
-    (void)state;
     struct call *call = quorum_holder(".....", ONCE);
     int64_t ends = the_world.now + dlock_remaining_ms(&call->lock);
     run(LEASE);
@@ -482,9 +458,8 @@ static void a_lock_expires_with_its_validity(void **state)
 }
 
 /* Server 2 is granted late. The other locks make the factory look for a record to reuse. */
-static void an_expired_lock_is_remembered_while_a_server_still_has_it(void **state)
+TEST(an_expired_lock_is_remembered_while_a_server_still_has_it)
 {
-    (void)state;
     static dlock_lock others[2 * DLOCKI_RECORDS];
     dlock_factory *factory = quorum_begin("..h", 1);
     dlock_lock *lock = new_handle();
@@ -506,9 +481,8 @@ static void an_expired_lock_is_remembered_while_a_server_still_has_it(void **sta
     quorum_end();
 }
 
-static void a_lock_with_a_margin_is_left_to_expire(void **state)
+TEST(a_lock_with_a_margin_is_left_to_expire)
 {
-    (void)state;
     for (int renew = 0; renew <= 1; renew++) {
         struct call *call = quorum_holder(".....", WITH(.margin_ms = 3000, .auto_renew = renew));
         assert_in_range(dlock_remaining_ms(&call->lock), VALID - 3000 - 2 * SETTLE, VALID - 3000);
@@ -538,16 +512,14 @@ static void check_renewal(const char *servers)
     quorum_end();
 }
 
-static void a_renewed_lock_lasts_as_long_as_a_majority_has_it(void **state)
+TEST(a_renewed_lock_lasts_as_long_as_a_majority_has_it)
 {
-    (void)state;
     for_each_mixture(".hks", check_renewal);
     check_renewal("d.d.d");
 }
 
-static void a_lost_lock_says_why_and_is_released_on_the_other_servers(void **state)
+TEST(a_lost_lock_says_why_and_is_released_on_the_other_servers)
 {
-    (void)state;
     struct call *call = quorum_holder(".....", RENEWED);
     strike("..kkk");
     run(LEASE);
@@ -560,9 +532,8 @@ static void a_lost_lock_says_why_and_is_released_on_the_other_servers(void **sta
     quorum_end();
 }
 
-static void auto_renew_acquires_the_missing_servers(void **state)
+TEST(auto_renew_acquires_the_missing_servers)
 {
-    (void)state;
     static const char *const scenes[][2] = {
         {"kk...", "++..."}, {"hh...", "ff..."}, {"ss...", "++..."}, {"rr...", "++..."}};
     for (size_t i = 0; i < 2 * COUNT(scenes); i++) {
@@ -581,9 +552,8 @@ static void auto_renew_acquires_the_missing_servers(void **state)
     }
 }
 
-static void a_renewed_lock_survives_a_rolling_restart_while_a_client_waits(void **state)
+TEST(a_renewed_lock_survives_a_rolling_restart_while_a_client_waits)
 {
-    (void)state;
     struct call *holder = quorum_holder("...", RENEWED);
     struct call *waiter = waiting_in(1, PATIENT);
     for (int i = 0; i < 3; i++) {
@@ -596,9 +566,8 @@ static void a_renewed_lock_survives_a_rolling_restart_while_a_client_waits(void 
 }
 
 /* The holder cannot ask server 2, so it cannot tell whether the lock was removed there, too. */
-static void extends_do_not_rebuild_a_lock_that_was_broken(void **state)
+TEST(extends_do_not_rebuild_a_lock_that_was_broken)
 {
-    (void)state;
     struct call *call = quorum_holder("...hh", ONCE);
     dismiss_judge();
     assert_true(dlock_break(the_crowd.factories[1], "k", 0, NULL));
@@ -611,9 +580,8 @@ static void extends_do_not_rebuild_a_lock_that_was_broken(void **state)
     quorum_end();
 }
 
-static void a_server_that_is_acquired_after_the_validity_has_ended_does_not_count(void **state)
+TEST(a_server_that_is_acquired_after_the_validity_has_ended_does_not_count)
 {
-    (void)state;
     struct call *call = quorum_holder("..h", ONCE);
     strike(".kf");
     run(LEASE / 2);
@@ -625,9 +593,8 @@ static void a_server_that_is_acquired_after_the_validity_has_ended_does_not_coun
 }
 
 /* The holder is paused meanwhile, and still queues on server 2. */
-static void a_release_reports_the_loss_if_another_client_had_the_lock_in_between(void **state)
+TEST(a_release_reports_the_loss_if_another_client_had_the_lock_in_between)
 {
-    (void)state;
     struct call *call = quorum_holder("..h", WITH(.wait_ms = LEASE));
     assert_queued("001");
     world_find(on(0), "k")->ends += LEASE;   /* its clock is slow */
@@ -644,9 +611,8 @@ static void a_release_reports_the_loss_if_another_client_had_the_lock_in_between
     quorum_end();
 }
 
-static void the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_lock(void **state)
+TEST(the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_lock)
 {
-    (void)state;
     struct call *call = quorum_holder("...", WITH(.auto_renew = true, .margin_ms = 1000));
     strike("..k");
     assert_yes(dlock_extend(&call->lock, 3 * LEASE), &call->lock);
@@ -661,9 +627,8 @@ static void the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_l
 }
 
 /* Server 2 has missed a long extend, and server 0 then loses the lock. */
-static void a_short_extend_keeps_the_validity_when_another_majority_confirms_it(void **state)
+TEST(a_short_extend_keeps_the_validity_when_another_majority_confirms_it)
 {
-    (void)state;
     static const char *const distances[] = {"000", "011", "100"};
     for (size_t i = 0; i < 2 * COUNT(distances); i++) {
         struct call *call = quorum_holder("...", WITH(.margin_ms = i % 2 != 0 ? 500 : 0));
@@ -694,9 +659,8 @@ static struct call *long_holder_with_a_stray_release(void)
     return call;
 }
 
-static void an_extend_keeps_the_validity_that_the_other_servers_cover(void **state)
+TEST(an_extend_keeps_the_validity_that_the_other_servers_cover)
 {
-    (void)state;
     struct call *call = long_holder_with_a_stray_release();
     int64_t ends = the_world.now + dlock_remaining_ms(&call->lock);
     strike("..+");
@@ -708,9 +672,8 @@ static void an_extend_keeps_the_validity_that_the_other_servers_cover(void **sta
     quorum_end();
 }
 
-static void an_extend_fails_if_it_cannot_keep_the_validity(void **state)
+TEST(an_extend_fails_if_it_cannot_keep_the_validity)
 {
-    (void)state;
     struct call *call = long_holder_with_a_stray_release();
     dismiss_judge();
     strike("d.+");
@@ -721,9 +684,8 @@ static void an_extend_fails_if_it_cannot_keep_the_validity(void **state)
     quorum_end();
 }
 
-static void a_renewal_that_gets_no_reply_is_repeated_in_time(void **state)
+TEST(a_renewal_that_gets_no_reply_is_repeated_in_time)
 {
-    (void)state;
     struct call *call =
         quorum_holder("..k", &(dlock_options){.expiry_ms = 900, .auto_renew = true});
     several_fault(0, FAULT_DEAF, EXTEND);
@@ -732,9 +694,8 @@ static void a_renewal_that_gets_no_reply_is_repeated_in_time(void **state)
     quorum_end();
 }
 
-static void max_hold_ms_counts_from_the_acquire_on_every_server(void **state)
+TEST(max_hold_ms_counts_from_the_acquire_on_every_server)
 {
-    (void)state;
     struct call *call = quorum_holder("kk...", WITH(.auto_renew = true, .max_hold_ms = 3 * LEASE));
     run(LEASE);
     strike("++...");
@@ -748,9 +709,8 @@ static void max_hold_ms_counts_from_the_acquire_on_every_server(void **state)
     quorum_end();
 }
 
-static void a_holder_that_was_paused_beyond_its_validity_does_not_get_the_lock_back(void **state)
+TEST(a_holder_that_was_paused_beyond_its_validity_does_not_get_the_lock_back)
 {
-    (void)state;
     for (int at = 0; at < 6; at++) {
         struct call *call = quorum_holder(".....", RENEWED);
         seen_next(EXTEND);
@@ -764,9 +724,8 @@ static void a_holder_that_was_paused_beyond_its_validity_does_not_get_the_lock_b
 
 /* ------------------------------------------------------------------------------- a blocked loop */
 
-static void fail_open_does_not_apply_if_a_blocked_loop_reads_the_replies_late(void **state)
+TEST(fail_open_does_not_apply_if_a_blocked_loop_reads_the_replies_late)
 {
-    (void)state;
     works_again(quorum_begin("hhh", 1), "other");
     struct call *call = ask_for(0, WITH(.fail_open = true));
     world_sleep(&the_world, BOUND + 1);
@@ -774,9 +733,8 @@ static void fail_open_does_not_apply_if_a_blocked_loop_reads_the_replies_late(vo
     quorum_end();
 }
 
-static void a_release_succeeds_if_a_blocked_loop_reads_the_replies_late(void **state)
+TEST(a_release_succeeds_if_a_blocked_loop_reads_the_replies_late)
 {
-    (void)state;
     struct call *call = quorum_holder("...", ONCE);
     crowd_release(call);
     world_sleep(&the_world, BOUND + 1);
@@ -786,49 +744,5 @@ static void a_release_succeeds_if_a_blocked_loop_reads_the_replies_late(void **s
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_call_is_one_command_for_each_server_and_one_round_trip),
-        cmocka_unit_test(an_acquire_needs_a_majority_of_the_configured_servers),
-        cmocka_unit_test(a_call_ends_with_the_reply_that_decides_it),
-        cmocka_unit_test(the_owner_is_that_of_a_server_that_granted_the_lock),
-        cmocka_unit_test(a_grant_that_has_expired_does_not_count),
-        cmocka_unit_test(a_hung_minority_costs_no_time_and_a_bounded_number_of_debts),
-        cmocka_unit_test(the_first_attempt_after_a_server_has_returned_waits_for_its_vote),
-        cmocka_unit_test(a_hung_majority_is_unreachable_within_the_command_timeout),
-        cmocka_unit_test(fail_open_needs_a_silent_majority_and_no_sign_of_a_holder),
-        cmocka_unit_test(a_wait_that_ends_during_an_attempt_uses_the_replies_so_far),
-        cmocka_unit_test(a_silent_minority_never_makes_a_lock_degraded),
-        cmocka_unit_test(an_extend_is_lost_only_if_no_majority_can_have_the_lock),
-        cmocka_unit_test(a_release_is_lost_only_if_no_majority_can_have_had_the_lock),
-        cmocka_unit_test(a_late_reply_to_one_extend_does_not_count_for_the_next),
-        cmocka_unit_test(a_grant_that_comes_after_the_acquire_has_ended_still_counts),
-        cmocka_unit_test(a_failed_release_can_be_repeated),
-        cmocka_unit_test(a_repeated_release_does_not_wait_for_the_debts_of_other_keys),
-        cmocka_unit_test(a_handle_is_free_after_any_release),
-        cmocka_unit_test(a_blocking_call_leaves_nothing_on_the_slower_servers),
-        cmocka_unit_test(an_extend_can_use_the_servers_that_were_too_slow_for_a_blocking_acquire),
-        cmocka_unit_test(release_after_sets_the_lease_on_every_server),
-        cmocka_unit_test(a_failed_release_after_keeps_the_lock_with_the_shorter_validity),
-        cmocka_unit_test(a_forgotten_lock_is_neither_renewed_nor_released),
-        cmocka_unit_test(a_lock_expires_with_its_validity),
-        cmocka_unit_test(an_expired_lock_is_remembered_while_a_server_still_has_it),
-        cmocka_unit_test(a_lock_with_a_margin_is_left_to_expire),
-        cmocka_unit_test(a_renewed_lock_lasts_as_long_as_a_majority_has_it),
-        cmocka_unit_test(a_lost_lock_says_why_and_is_released_on_the_other_servers),
-        cmocka_unit_test(auto_renew_acquires_the_missing_servers),
-        cmocka_unit_test(a_renewed_lock_survives_a_rolling_restart_while_a_client_waits),
-        cmocka_unit_test(extends_do_not_rebuild_a_lock_that_was_broken),
-        cmocka_unit_test(a_server_that_is_acquired_after_the_validity_has_ended_does_not_count),
-        cmocka_unit_test(a_release_reports_the_loss_if_another_client_had_the_lock_in_between),
-        cmocka_unit_test(the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_lock),
-        cmocka_unit_test(a_short_extend_keeps_the_validity_when_another_majority_confirms_it),
-        cmocka_unit_test(an_extend_keeps_the_validity_that_the_other_servers_cover),
-        cmocka_unit_test(an_extend_fails_if_it_cannot_keep_the_validity),
-        cmocka_unit_test(a_renewal_that_gets_no_reply_is_repeated_in_time),
-        cmocka_unit_test(max_hold_ms_counts_from_the_acquire_on_every_server),
-        cmocka_unit_test(a_holder_that_was_paused_beyond_its_validity_does_not_get_the_lock_back),
-        cmocka_unit_test(fail_open_does_not_apply_if_a_blocked_loop_reads_the_replies_late),
-        cmocka_unit_test(a_release_succeeds_if_a_blocked_loop_reads_the_replies_late),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

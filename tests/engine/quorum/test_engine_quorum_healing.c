@@ -41,9 +41,8 @@ static void old_operator_breaks(void)
 
 /* --------------------------------------------------------------------------------- a held lock */
 
-static void servers_that_are_empty_replicas_do_not_vote_that_a_lock_is_lost(void **state)
+TEST(servers_that_are_empty_replicas_do_not_vote_that_a_lock_is_lost)
 {
-    (void)state;
     begin_abstaining("...", LEASE);
     struct call *holder = holder_in(0, ONCE);
     strike("dd.");
@@ -59,9 +58,8 @@ static void servers_that_are_empty_replicas_do_not_vote_that_a_lock_is_lost(void
     servers_end();
 }
 
-static void a_renewed_lock_survives_restarts_with_no_renewal_between_them(void **state)
+TEST(a_renewed_lock_survives_restarts_with_no_renewal_between_them)
 {
-    (void)state;
     for (int i = 0; i < 12; i++) {
         begin_abstaining(&"....."[i % 3], LEASE);
         struct call *holder = holder_in(0, WITH(.auto_renew = true, .no_fence = i >= 6));
@@ -81,9 +79,8 @@ static void a_renewed_lock_survives_restarts_with_no_renewal_between_them(void *
     }
 }
 
-static void any_holder_gets_its_missing_server_from_a_waiter(void **state)
+TEST(any_holder_gets_its_missing_server_from_a_waiter)
 {
-    (void)state;
     for (int i = 0; i < 4; i++) {
         struct call *holder = quorum_holder("..k", WITH(.no_queue = i % 2));
         strike("..+");
@@ -101,9 +98,8 @@ static void any_holder_gets_its_missing_server_from_a_waiter(void **state)
     }
 }
 
-static void a_holder_without_fence_and_queue_gets_its_missing_server_without_time(void **state)
+TEST(a_holder_without_fence_and_queue_gets_its_missing_server_without_time)
 {
-    (void)state;
     quorum_begin("..k", 1);
     for (int i = 0; i < the_world.server_count; i++) {
         world_switches(on(i))->time_error = "ERR This Redis command is not allowed from script";
@@ -118,9 +114,8 @@ static void a_holder_without_fence_and_queue_gets_its_missing_server_without_tim
     quorum_end();
 }
 
-static void a_holder_that_has_waited_moves_ahead_of_earlier_waiters(void **state)
+TEST(a_holder_that_has_waited_moves_ahead_of_earlier_waiters)
 {
-    (void)state;
     quorum_begin("hhh", 2);
     waiting_in(1, PATIENT);
     waiting_in(1, PATIENT);
@@ -139,9 +134,8 @@ static void a_holder_that_has_waited_moves_ahead_of_earlier_waiters(void **state
 }
 
 /* A holder that only makes blocking calls cannot confirm a short lease in time. */
-static void a_missing_server_is_handed_over_for_a_full_lease(void **state)
+TEST(a_missing_server_is_handed_over_for_a_full_lease)
 {
-    (void)state;
     assert_true(extends(quorum_holder("..h", ONCE)));
     assert_queued("001");
     strike("..f");
@@ -149,9 +143,8 @@ static void a_missing_server_is_handed_over_for_a_full_lease(void **state)
     quorum_end();
 }
 
-static void a_regained_server_keeps_the_label_until_the_release(void **state)
+TEST(a_regained_server_keeps_the_label_until_the_release)
 {
-    (void)state;
     struct call *holder = quorum_holder("k..", WITH(.auto_renew = true, .label = "nightly"));
     strike("+..");
     run(RECONNECT + 3 * LEASE);
@@ -163,9 +156,8 @@ static void a_regained_server_keeps_the_label_until_the_release(void **state)
     quorum_end();
 }
 
-static void a_holder_that_may_not_queue_gets_its_missing_server(void **state)
+TEST(a_holder_that_may_not_queue_gets_its_missing_server)
 {
-    (void)state;
     for (int i = 0; i < 2; i++) {
         struct call *holder = quorum_holder("..k", WITH(.no_queue = true, .no_fence = true));
         strike(".k+");
@@ -214,9 +206,8 @@ static void check_break(const char *servers, unsigned slow, unsigned variant)
     quorum_end();
 }
 
-static void a_break_is_never_undone(void **state)
+TEST(a_break_is_never_undone)
 {
-    (void)state;
     static const char *const scenes[] = {"..k", "..h", "...k", "...kk", "...hk"};
     for (size_t i = 0; i < COUNT(scenes); i++) {
         unsigned orders = 1u << strlen(scenes[i]);
@@ -227,9 +218,8 @@ static void a_break_is_never_undone(void **state)
 }
 
 /* The holder acquires server 2 after the break has run there, and before it runs on server 1. */
-static void extends_during_a_break_do_not_undo_it(void **state)
+TEST(extends_during_a_break_do_not_undo_it)
 {
-    (void)state;
     begin_abstaining("..k", 0);
     struct call *holder = holder_in(0, ONCE);
     strike("..+");
@@ -247,9 +237,8 @@ static void extends_during_a_break_do_not_undo_it(void **state)
 }
 
 /* Its last server may have run it later than the marks on the other servers say. */
-static void a_break_that_outlasts_its_mark_fails(void **state)
+TEST(a_break_that_outlasts_its_mark_fails)
 {
-    (void)state;
     dlock_error error;
     dlock_factory *factory = quorum_begin("hhh", 1);
     works_again(factory, "other");
@@ -261,9 +250,8 @@ static void a_break_that_outlasts_its_mark_fails(void **state)
     quorum_end();
 }
 
-static void a_server_counts_for_a_break_only_if_it_stores_the_mark(void **state)
+TEST(a_server_counts_for_a_break_only_if_it_stores_the_mark)
 {
-    (void)state;
     quorum_begin("kh.", 2);
     world_switches(on(2))->out_of_memory = true;
     operator_breaks();
@@ -274,9 +262,8 @@ static void a_server_counts_for_a_break_only_if_it_stores_the_mark(void **state)
     quorum_end();
 }
 
-static void a_mark_expires_and_the_lock_stays_broken(void **state)
+TEST(a_mark_expires_and_the_lock_stays_broken)
 {
-    (void)state;
     begin_abstaining("..k", 0);
     struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 3 * (int64_t)DAY});
     strike("k.+");
@@ -291,9 +278,8 @@ static void a_mark_expires_and_the_lock_stays_broken(void **state)
 }
 
 /* Server 1 loses its mark. Server 2 is handed over between two extends, so its mark is not read. */
-static void a_broken_lock_does_not_outlast_a_server_that_abstains(void **state)
+TEST(a_broken_lock_does_not_outlast_a_server_that_abstains)
 {
-    (void)state;
     begin_abstaining("..k", LEASE);
     dlock_lock *lock = new_handle();   /* without on_lost, so it can extend late */
     assert_true(dlock_acquire(the_crowd.factories[0], lock, "k", ONCE));
@@ -309,9 +295,8 @@ static void a_broken_lock_does_not_outlast_a_server_that_abstains(void **state)
     quorum_end();
 }
 
-static void a_release_does_not_shorten_the_life_of_a_mark(void **state)
+TEST(a_release_does_not_shorten_the_life_of_a_mark)
 {
-    (void)state;
     begin_abstaining("hhh", 0);
     operator_breaks();
     the_world.url = "redis://s0 redis://s1 redis://s2?abstain_ms=0&fence_keep_ms=60000";
@@ -324,9 +309,8 @@ static void a_release_does_not_shorten_the_life_of_a_mark(void **state)
 
 /* These breaks run too shortly before the acquire for their date to help. Breaks that reached the
  * same servers are recognized at once. After others, time must pass. */
-static void a_mark_does_not_hinder_the_next_holder(void **state)
+TEST(a_mark_does_not_hinder_the_next_holder)
 {
-    (void)state;
     for (int missed = 0; missed <= 1; missed++) {
         begin_abstaining(missed ? "kkh" : "hhh", 0);
         assert_int_equal(dlock_break(the_crowd.factories[1], "k", 0, NULL), !missed);
@@ -345,9 +329,8 @@ static void a_mark_does_not_hinder_the_next_holder(void **state)
 }
 
 /* The break misses server 0, and server 1 fails before the holder has read the mark there. */
-static void a_break_that_ran_before_the_acquire_does_not_cost_the_lock(void **state)
+TEST(a_break_that_ran_before_the_acquire_does_not_cost_the_lock)
 {
-    (void)state;
     begin_abstaining("khh", 0);
     operator_breaks();
     run(PAUSE);
@@ -361,9 +344,8 @@ static void a_break_that_ran_before_the_acquire_does_not_cost_the_lock(void **st
 }
 
 /* The clock of server 2 runs 1 % fast, or the break leaves no date. */
-static void a_break_just_after_the_acquire_does_not_look_older(void **state)
+TEST(a_break_just_after_the_acquire_does_not_look_older)
 {
-    (void)state;
     for (int is_old = 0; is_old <= 1; is_old++) {
         begin_abstaining("..k", 0);
         struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 3 * LEASE});
@@ -377,9 +359,8 @@ static void a_break_just_after_the_acquire_does_not_look_older(void **state)
     }
 }
 
-static void an_earlier_break_does_not_hide_a_later_one(void **state)
+TEST(an_earlier_break_does_not_hide_a_later_one)
 {
-    (void)state;
     begin_abstaining("hhh", 0);
     operator_breaks();
     strike("..k");
@@ -394,26 +375,5 @@ static void an_earlier_break_does_not_hide_a_later_one(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(servers_that_are_empty_replicas_do_not_vote_that_a_lock_is_lost),
-        cmocka_unit_test(a_renewed_lock_survives_restarts_with_no_renewal_between_them),
-        cmocka_unit_test(any_holder_gets_its_missing_server_from_a_waiter),
-        cmocka_unit_test(a_holder_without_fence_and_queue_gets_its_missing_server_without_time),
-        cmocka_unit_test(a_holder_that_has_waited_moves_ahead_of_earlier_waiters),
-        cmocka_unit_test(a_missing_server_is_handed_over_for_a_full_lease),
-        cmocka_unit_test(a_regained_server_keeps_the_label_until_the_release),
-        cmocka_unit_test(a_holder_that_may_not_queue_gets_its_missing_server),
-        cmocka_unit_test(a_break_is_never_undone),
-        cmocka_unit_test(extends_during_a_break_do_not_undo_it),
-        cmocka_unit_test(a_break_that_outlasts_its_mark_fails),
-        cmocka_unit_test(a_server_counts_for_a_break_only_if_it_stores_the_mark),
-        cmocka_unit_test(a_mark_expires_and_the_lock_stays_broken),
-        cmocka_unit_test(a_broken_lock_does_not_outlast_a_server_that_abstains),
-        cmocka_unit_test(a_release_does_not_shorten_the_life_of_a_mark),
-        cmocka_unit_test(a_mark_does_not_hinder_the_next_holder),
-        cmocka_unit_test(a_break_that_ran_before_the_acquire_does_not_cost_the_lock),
-        cmocka_unit_test(a_break_just_after_the_acquire_does_not_look_older),
-        cmocka_unit_test(an_earlier_break_does_not_hide_a_later_one),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

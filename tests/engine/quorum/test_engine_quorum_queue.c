@@ -13,9 +13,8 @@ static int seen_granted(int server)
 
 /* --------------------------------------------------------------------------------------- queues */
 
-static void a_waiter_asks_without_a_ticket_and_then_queues_with_one_score(void **state)
+TEST(a_waiter_asks_without_a_ticket_and_then_queues_with_one_score)
 {
-    (void)state;
     quorum_begin(".....", 2);
     set_clocks("01200");
     holder_in(0, ONCE);
@@ -32,9 +31,8 @@ static void a_waiter_asks_without_a_ticket_and_then_queues_with_one_score(void *
     quorum_end();
 }
 
-static void a_release_hands_the_lock_to_the_first_waiter_without_another_command(void **state)
+TEST(a_release_hands_the_lock_to_the_first_waiter_without_another_command)
 {
-    (void)state;
     struct call *calls[5];
     quorum_begin(".....", 5);
     for (int i = 0; i < 5; i++) {
@@ -51,9 +49,8 @@ static void a_release_hands_the_lock_to_the_first_waiter_without_another_command
     quorum_end();
 }
 
-static void waiters_keep_their_order_when_a_minority_fails(void **state)
+TEST(waiters_keep_their_order_when_a_minority_fails)
 {
-    (void)state;
     static const char *const faults[] = {"kk...", ".s.s.", "b...k", "..yy.", "d...d"};
     for (size_t i = 0; i < 2 * COUNT(faults); i++) {
         quorum_begin(".....", 3);
@@ -69,9 +66,8 @@ static void waiters_keep_their_order_when_a_minority_fails(void **state)
     }
 }
 
-static void a_waiter_gets_a_lock_that_expires(void **state)
+TEST(a_waiter_gets_a_lock_that_expires)
 {
-    (void)state;
     quorum_begin(".....", 1);
     for (int i = 0; i < 5; i++) {
         world_hold(on(i), "k", 1000 + i);   /* as another library would */
@@ -83,9 +79,8 @@ static void a_waiter_gets_a_lock_that_expires(void **state)
     quorum_end();
 }
 
-static void a_dead_waiter_is_skipped(void **state)
+TEST(a_dead_waiter_is_skipped)
 {
-    (void)state;
     quorum_begin(".....", 3);
     struct call *holder = holder_in(0, ONCE);
     waiting_in(1, PATIENT);
@@ -96,9 +91,8 @@ static void a_dead_waiter_is_skipped(void **state)
     quorum_end();
 }
 
-static void a_wait_ends_at_wait_ms_with_the_reason(void **state)
+TEST(a_wait_ends_at_wait_ms_with_the_reason)
 {
-    (void)state;
     static const struct {
         const char *before, *meanwhile;
         int code;
@@ -119,9 +113,8 @@ static void a_wait_ends_at_wait_ms_with_the_reason(void **state)
     }
 }
 
-static void a_wait_ends_when_a_majority_refuses(void **state)
+TEST(a_wait_ends_when_a_majority_refuses)
 {
-    (void)state;
     quorum_begin("hhhhh", 1);
     struct call *call = waiting_in(0, PATIENT);
     for (int i = 0; i < 3; i++) {
@@ -133,9 +126,8 @@ static void a_wait_ends_when_a_majority_refuses(void **state)
     quorum_end();
 }
 
-static void a_waiter_polls_the_servers_that_cannot_notify_it(void **state)
+TEST(a_waiter_polls_the_servers_that_cannot_notify_it)
 {
-    (void)state;
     struct call *holder = quorum_holder("...", ONCE);
     world_switches(on(0))->no_subscribe = true;
     struct call *waiter = waiting_in(1, PATIENT);
@@ -149,9 +141,8 @@ static void a_waiter_polls_the_servers_that_cannot_notify_it(void **state)
     quorum_end();
 }
 
-static void a_waiter_outlasts_an_outage(void **state)
+TEST(a_waiter_outlasts_an_outage)
 {
-    (void)state;
     static const char *const outages[] = {"kkkkk", "kkk..", "sss..", "bbbbb", "rrk.."};
     for (size_t i = 0; i < 2 * COUNT(outages); i++) {
         quorum_begin(outages[i / 2], 1);
@@ -165,9 +156,8 @@ static void a_waiter_outlasts_an_outage(void **state)
     }
 }
 
-static void retry_count_limits_the_attempts(void **state)
+TEST(retry_count_limits_the_attempts)
 {
-    (void)state;
     static const char *const scenes[] = {"hhhhh", "hhh..", "hkk..", "hhhss", "kkk.."};
     for (size_t i = 0; i < 2 * COUNT(scenes); i++) {
         quorum_begin(scenes[i / 2], 1);
@@ -181,9 +171,8 @@ static void retry_count_limits_the_attempts(void **state)
     }
 }
 
-static void no_queue_holds_nothing_between_its_attempts(void **state)
+TEST(no_queue_holds_nothing_between_its_attempts)
 {
-    (void)state;
     quorum_begin("hhh..", 1);
     struct call *call =
         waiting_in(0, WITH(.wait_ms = AGES, .no_queue = true, .retry_delay_ms = 200));
@@ -200,9 +189,8 @@ static void free_everywhere(struct world *world)
     strike("fffff");
 }
 
-static void cancel_stop_close_and_timeout_leave_nothing_at_any_moment(void **state)
+TEST(cancel_stop_close_and_timeout_leave_nothing_at_any_moment)
 {
-    (void)state;
     for (int i = 0; i < 4 * 36; i++) {
         int at = i / 4;
         quorum_begin(".....", 2);
@@ -228,9 +216,8 @@ static void cancel_stop_close_and_timeout_leave_nothing_at_any_moment(void **sta
     }
 }
 
-static void a_holder_leaves_the_queues_that_have_not_served_it(void **state)
+TEST(a_holder_leaves_the_queues_that_have_not_served_it)
 {
-    (void)state;
     quorum_begin("hhhhh", 1);
     struct call *call = waiting_in(0, PATIENT);
     strike("fff..");
@@ -242,9 +229,8 @@ static void a_holder_leaves_the_queues_that_have_not_served_it(void **state)
     quorum_end();
 }
 
-static void acquire_all_renews_its_first_key_while_it_waits(void **state)
+TEST(acquire_all_renews_its_first_key_while_it_waits)
 {
-    (void)state;
     static const char *const keys[] = {"k", "a"};
     static dlock_lock locks[2];
     dlock_factory *factory = quorum_begin("khhhh", 1);
@@ -266,9 +252,8 @@ static void acquire_all_renews_its_first_key_while_it_waits(void **state)
 
 /* ------------------------------------------------------------------------------- partial grants */
 
-static void a_partial_grant_makes_the_waiter_ask_the_other_servers(void **state)
+TEST(a_partial_grant_makes_the_waiter_ask_the_other_servers)
 {
-    (void)state;
     quorum_begin("hhhhh", 1);
     struct call *call = waiting_in(0, PATIENT);
     strike("fdddd");
@@ -276,9 +261,8 @@ static void a_partial_grant_makes_the_waiter_ask_the_other_servers(void **state)
     quorum_end();
 }
 
-static void a_partial_grant_is_released_and_the_other_places_are_kept(void **state)
+TEST(a_partial_grant_is_released_and_the_other_places_are_kept)
 {
-    (void)state;
     quorum_begin("hhhhh", 1);
     struct call *call = waiting_in(0, PATIENT);
     strike("ff...");
@@ -291,9 +275,8 @@ static void a_partial_grant_is_released_and_the_other_places_are_kept(void **sta
 }
 
 /* This is the normal state after a server has returned. */
-static void a_waiter_does_not_flood_the_servers_while_a_minority_is_free(void **state)
+TEST(a_waiter_does_not_flood_the_servers_while_a_minority_is_free)
 {
-    (void)state;
     quorum_begin("hhh..", 1);
     struct call *call = waiting_in(0, PATIENT);
     run(LEASE);
@@ -303,9 +286,8 @@ static void a_waiter_does_not_flood_the_servers_while_a_minority_is_free(void **
     quorum_end();
 }
 
-static void a_waiter_that_has_had_a_minority_for_long_gets_most_of_its_lease(void **state)
+TEST(a_waiter_that_has_had_a_minority_for_long_gets_most_of_its_lease)
 {
-    (void)state;
     for (int i = 0; i < 20; i++) {
         quorum_begin("hh.", 1);
         struct call *call =
@@ -318,9 +300,8 @@ static void a_waiter_that_has_had_a_minority_for_long_gets_most_of_its_lease(voi
     }
 }
 
-static void the_first_waiter_is_not_overtaken_while_a_minority_is_free(void **state)
+TEST(the_first_waiter_is_not_overtaken_while_a_minority_is_free)
 {
-    (void)state;
     for (int i = 0; i < 20; i++) {
         quorum_begin("hhh..", 2);
         set_distances("04800", 1);
@@ -334,9 +315,8 @@ static void the_first_waiter_is_not_overtaken_while_a_minority_is_free(void **st
     }
 }
 
-static void a_partial_grant_that_was_broken_is_acquired_again(void **state)
+TEST(a_partial_grant_that_was_broken_is_acquired_again)
 {
-    (void)state;
     quorum_begin("hhh", 1);
     struct call *call = waiting_in(0, PATIENT);
     strike("f..");
@@ -348,9 +328,8 @@ static void a_partial_grant_that_was_broken_is_acquired_again(void **state)
     quorum_end();
 }
 
-static void three_waiters_that_split_the_servers_are_all_served(void **state)
+TEST(three_waiters_that_split_the_servers_are_all_served)
 {
-    (void)state;
     for (uint64_t seed = 1; seed <= 20; seed++) {
         quorum_begin("hhhhh", 3);
         the_world.seed = seed;
@@ -392,11 +371,10 @@ static void split_single_attempts(const char *split)
     }
 }
 
-static void one_of_the_single_attempts_that_split_the_servers_succeeds(void **state)
+TEST(one_of_the_single_attempts_that_split_the_servers_succeeds)
 {
     static const char *const splits[] = {"00112", "01122", "21100", "k0011",
                                          "s0011", "0112s", "ks012"};
-    (void)state;
     for (size_t i = 0; i < sizeof splits / sizeof splits[0]; i++) {
         int winner = *strpbrk(splits[i], "012") - '0';
         split_single_attempts(splits[i]);
@@ -407,9 +385,8 @@ static void one_of_the_single_attempts_that_split_the_servers_succeeds(void **st
     }
 }
 
-static void a_single_attempt_waits_for_the_server_that_decides_a_split(void **state)
+TEST(a_single_attempt_waits_for_the_server_that_decides_a_split)
 {
-    (void)state;
     quorum_begin(".hhhh", 1);
     set_distances("20000", 10);
     struct call *call = ask_for(0, ONCE);
@@ -419,9 +396,8 @@ static void a_single_attempt_waits_for_the_server_that_decides_a_split(void **st
     quorum_end();
 }
 
-static void a_tie_break_against_a_real_holder_ends_with_busy(void **state)
+TEST(a_tie_break_against_a_real_holder_ends_with_busy)
 {
-    (void)state;
     quorum_begin(".hhkk", 1);
     join(NULL, &(dlock_config){.connect_timeout_ms = 40, .command_timeout_ms = 40});
     for (int i = 0; i < 3; i++) {   /* the defaults, short time-outs, a short lease */
@@ -432,9 +408,8 @@ static void a_tie_break_against_a_real_holder_ends_with_busy(void **state)
     quorum_end();
 }
 
-static void a_waiter_gives_distant_servers_time_for_their_grants(void **state)
+TEST(a_waiter_gives_distant_servers_time_for_their_grants)
 {
-    (void)state;
     struct call *holder = quorum_holder(".....", ONCE);
     set_distances("00444", 10);
     struct call *waiter = waiting_in(1, PATIENT);
@@ -456,9 +431,8 @@ static int servers_that_know(uint64_t fence)
     return count;
 }
 
-static void the_fence_is_the_median_if_all_servers_reply(void **state)
+TEST(the_fence_is_the_median_if_all_servers_reply)
 {
-    (void)state;
     works_again(quorum_begin(".....", 1), "a");
     set_clocks("43012");
     set_distances("00011", 1);   /* waiting for these two is faster than another round trip */
@@ -468,9 +442,8 @@ static void the_fence_is_the_median_if_all_servers_reply(void **state)
     quorum_end();
 }
 
-static void a_majority_stores_the_fence_before_the_caller_gets_it(void **state)
+TEST(a_majority_stores_the_fence_before_the_caller_gets_it)
 {
-    (void)state;
     static const char *const scenes[][3] = {{"...kk", "90000", "kk.++"},
                                             {"s....", "01234", "+..kk"},
                                             {"....", "0123", "...k"},
@@ -490,9 +463,8 @@ static void a_majority_stores_the_fence_before_the_caller_gets_it(void **state)
     }
 }
 
-static void a_fence_that_no_majority_confirms_is_not_used(void **state)
+TEST(a_fence_that_no_majority_confirms_is_not_used)
 {
-    (void)state;
     static const enum fault_kind faults[] = {FAULT_DEAF, FAULT_MUTE, FAULT_CLOSE_BEFORE,
                                              FAULT_ANSWER};
     for (size_t i = 0; i < COUNT(faults); i++) {
@@ -509,9 +481,8 @@ static void a_fence_that_no_majority_confirms_is_not_used(void **state)
     }
 }
 
-static void a_fence_is_stored_only_where_the_lock_is_still_held(void **state)
+TEST(a_fence_is_stored_only_where_the_lock_is_still_held)
 {
-    (void)state;
     quorum_begin("...kk", 1);
     set_clocks("90000");
     struct call *call = ask_for(0, ONCE);
@@ -522,9 +493,8 @@ static void a_fence_is_stored_only_where_the_lock_is_still_held(void **state)
     quorum_end();
 }
 
-static void a_fence_survives_a_rolling_restart_under_its_holder(void **state)
+TEST(a_fence_survives_a_rolling_restart_under_its_holder)
 {
-    (void)state;
     quorum_begin("...", 2);
     set_clocks("900");
     strike("..k");
@@ -557,9 +527,8 @@ static void take_turn(struct call *call)
 }
 
 /* The fault hits the n-th message or command of a server that is spare, or that is needed. */
-static void no_single_fault_breaks_a_hand_off(void **state)
+TEST(no_single_fault_breaks_a_hand_off)
 {
-    (void)state;
     static const enum fault_kind faults[] = {FAULT_CLOSE_BEFORE, FAULT_CLOSE_AFTER, FAULT_DEAF,
                                              FAULT_MUTE,         FAULT_DELAY,       FAULT_ANSWER};
     for (size_t i = 0; i < 2 * 20 * COUNT(faults); i++) {
@@ -584,9 +553,8 @@ static void no_single_fault_breaks_a_hand_off(void **state)
 }
 
 /* The servers' clocks tick once a millisecond, and a server orders equal scores by their owners. */
-static void calls_of_one_factory_that_queue_at_the_same_instant_keep_their_order(void **state)
+TEST(calls_of_one_factory_that_queue_at_the_same_instant_keep_their_order)
 {
-    (void)state;
     quorum_begin("hhh..", 1);
     for (int i = 0; i < 20; i++) {
         ask_for(0, PATIENT)->on_done = crowd_pass_on;
@@ -600,9 +568,8 @@ static void calls_of_one_factory_that_queue_at_the_same_instant_keep_their_order
     quorum_end();
 }
 
-static void clients_that_start_together_all_get_their_turns(void **state)
+TEST(clients_that_start_together_all_get_their_turns)
 {
-    (void)state;
     static const char *const scenes[] = {".....", "..", "...", "....", "k...k", ".s.s."};
     for (size_t i = 0; i < 4 * COUNT(scenes); i++) {
         quorum_begin(scenes[i / 4], 3);
@@ -626,10 +593,9 @@ static void clients_that_start_together_all_get_their_turns(void **state)
 }
 
 /* The two near servers have different fences, and an extend raises that of the nearest. */
-static void the_fence_does_not_wait_for_a_server_that_is_known_to_be_far(void **state)
+TEST(the_fence_does_not_wait_for_a_server_that_is_known_to_be_far)
 {
     enum { NEAR_TRIP = 2 * (10 + LATENCY) };
-    (void)state;
     dlock_factory *factory = quorum_begin("...", 1);
     set_distances("016", 10);
     set_clocks("010");
@@ -643,9 +609,8 @@ static void the_fence_does_not_wait_for_a_server_that_is_known_to_be_far(void **
     quorum_end();
 }
 
-static void the_wait_for_a_silent_server_does_not_outlast_a_short_lease(void **state)
+TEST(the_wait_for_a_silent_server_does_not_outlast_a_short_lease)
 {
-    (void)state;
     quorum_begin(".k.sh", 1);
     struct call *call = ask_for(0, &(dlock_options){.expiry_ms = 80});
     assert_fails(PAUSE, call, DLOCK_BUSY);
@@ -654,42 +619,5 @@ static void the_wait_for_a_silent_server_does_not_outlast_a_short_lease(void **s
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_waiter_asks_without_a_ticket_and_then_queues_with_one_score),
-        cmocka_unit_test(a_release_hands_the_lock_to_the_first_waiter_without_another_command),
-        cmocka_unit_test(waiters_keep_their_order_when_a_minority_fails),
-        cmocka_unit_test(a_waiter_gets_a_lock_that_expires),
-        cmocka_unit_test(a_dead_waiter_is_skipped),
-        cmocka_unit_test(a_wait_ends_at_wait_ms_with_the_reason),
-        cmocka_unit_test(a_wait_ends_when_a_majority_refuses),
-        cmocka_unit_test(a_waiter_polls_the_servers_that_cannot_notify_it),
-        cmocka_unit_test(a_waiter_outlasts_an_outage),
-        cmocka_unit_test(retry_count_limits_the_attempts),
-        cmocka_unit_test(no_queue_holds_nothing_between_its_attempts),
-        cmocka_unit_test(cancel_stop_close_and_timeout_leave_nothing_at_any_moment),
-        cmocka_unit_test(a_holder_leaves_the_queues_that_have_not_served_it),
-        cmocka_unit_test(acquire_all_renews_its_first_key_while_it_waits),
-        cmocka_unit_test(a_partial_grant_makes_the_waiter_ask_the_other_servers),
-        cmocka_unit_test(a_partial_grant_is_released_and_the_other_places_are_kept),
-        cmocka_unit_test(a_waiter_does_not_flood_the_servers_while_a_minority_is_free),
-        cmocka_unit_test(a_waiter_that_has_had_a_minority_for_long_gets_most_of_its_lease),
-        cmocka_unit_test(the_first_waiter_is_not_overtaken_while_a_minority_is_free),
-        cmocka_unit_test(a_partial_grant_that_was_broken_is_acquired_again),
-        cmocka_unit_test(three_waiters_that_split_the_servers_are_all_served),
-        cmocka_unit_test(one_of_the_single_attempts_that_split_the_servers_succeeds),
-        cmocka_unit_test(a_single_attempt_waits_for_the_server_that_decides_a_split),
-        cmocka_unit_test(a_tie_break_against_a_real_holder_ends_with_busy),
-        cmocka_unit_test(a_waiter_gives_distant_servers_time_for_their_grants),
-        cmocka_unit_test(the_fence_is_the_median_if_all_servers_reply),
-        cmocka_unit_test(a_majority_stores_the_fence_before_the_caller_gets_it),
-        cmocka_unit_test(a_fence_that_no_majority_confirms_is_not_used),
-        cmocka_unit_test(a_fence_is_stored_only_where_the_lock_is_still_held),
-        cmocka_unit_test(a_fence_survives_a_rolling_restart_under_its_holder),
-        cmocka_unit_test(no_single_fault_breaks_a_hand_off),
-        cmocka_unit_test(calls_of_one_factory_that_queue_at_the_same_instant_keep_their_order),
-        cmocka_unit_test(clients_that_start_together_all_get_their_turns),
-        cmocka_unit_test(the_fence_does_not_wait_for_a_server_that_is_known_to_be_far),
-        cmocka_unit_test(the_wait_for_a_silent_server_does_not_outlast_a_short_lease),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

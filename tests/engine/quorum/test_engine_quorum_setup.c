@@ -5,9 +5,8 @@ enum { ABSTAIN = DLOCK_DEFAULT_ABSTAIN_MS, UPTIME_STEP = 1000 };
 
 /* ------------------------------------------------------------------------------ URLs and logins */
 
-static void bad_lists_of_urls_are_rejected(void **state)
+TEST(bad_lists_of_urls_are_rejected)
 {
-    (void)state;
     static const char *const urls[] = {
         "redis://s0 redis://s0",
         "redis://s0 redis://s1 redis://:secret@s0:6379/2",
@@ -48,9 +47,8 @@ static void bad_lists_of_urls_are_rejected(void **state)
     quorum_end();
 }
 
-static void any_white_space_separates_urls(void **state)
+TEST(any_white_space_separates_urls)
 {
-    (void)state;
     quorum_begin("...", 0);
     join(" \"redis://s0 \t valkey://s1:6379\r\nREDIS://s2/0\"\n", NULL);
     assert_int_equal(the_world.resolves, 0);
@@ -60,9 +58,8 @@ static void any_white_space_separates_urls(void **state)
 }
 
 /* The model rejects any other password, and that would cost a connection. */
-static void each_server_gets_its_own_login_and_database(void **state)
+TEST(each_server_gets_its_own_login_and_database)
 {
-    (void)state;
     quorum_begin("...", 0);
     dismiss_judge();
     the_world.user = "me";
@@ -86,9 +83,8 @@ static void renew_password(char *username, char *password, size_t size, void *us
     (void)snprintf(password + 1, size - 1, "-new");
 }
 
-static void the_login_callback_gets_the_credentials_of_each_server(void **state)
+TEST(the_login_callback_gets_the_credentials_of_each_server)
 {
-    (void)state;
     quorum_begin("..", 0);
     server_at(0)->password = "a-new";
     server_at(1)->password = "b-new";
@@ -96,18 +92,16 @@ static void the_login_callback_gets_the_credentials_of_each_server(void **state)
     quorum_end();
 }
 
-static void the_password_of_the_config_goes_to_all_servers(void **state)
+TEST(the_password_of_the_config_goes_to_all_servers)
 {
-    (void)state;
     quorum_begin("..", 0);
     server_at(0)->password = server_at(1)->password = "common";
     works_again(join("redis://s0 redis://:old@s1", &(dlock_config){.password = "common"}), "k");
     quorum_end();
 }
 
-static void an_error_names_a_server_that_failed(void **state)
+TEST(an_error_names_a_server_that_failed)
 {
-    (void)state;
     quorum_begin("...", 1);
     server_at(1)->password = server_at(2)->password = "secret";
     for (int killed = 0; killed <= 1; killed++) {
@@ -123,9 +117,8 @@ static void an_error_names_a_server_that_failed(void **state)
     quorum_end();
 }
 
-static void one_server_under_two_names_is_refused(void **state)
+TEST(one_server_under_two_names_is_refused)
 {
-    (void)state;
     quorum_begin("..k", 1);
     world_switches(on(1))->run_id = world_switches(on(0))->run_id;
     for (int i = 0; i < 2; i++) {
@@ -136,10 +129,8 @@ static void one_server_under_two_names_is_refused(void **state)
     quorum_end();
 }
 
-static void
-a_name_that_leads_to_another_of_the_servers_for_a_while_only_loses_its_vote(void **state)
+TEST(a_name_that_leads_to_another_of_the_servers_for_a_while_only_loses_its_vote)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin("...", 1);
     works_again(factory, "k");
     const char *own = world_switches(on(2))->run_id;
@@ -154,9 +145,8 @@ a_name_that_leads_to_another_of_the_servers_for_a_while_only_loses_its_vote(void
     quorum_end();
 }
 
-static void a_redirect_is_not_followed(void **state)
+TEST(a_redirect_is_not_followed)
 {
-    (void)state;
     quorum_begin("...", 0);
     join("redis://s0 redis://s1", NULL);
     several_answer(1, ASK, "-MOVED 7629 s2:6379\r\n");
@@ -166,9 +156,8 @@ static void a_redirect_is_not_followed(void **state)
     quorum_end();
 }
 
-static void several_holders_adopt_and_jobs_are_rejected(void **state)
+TEST(several_holders_adopt_and_jobs_are_rejected)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin("...", 1);
     dlock_lock *lock = new_handle();
     assert_no(dlock_acquire(factory, lock, "k", WITH(.holders = 2)), lock, DLOCK_ARGUMENT);
@@ -182,9 +171,8 @@ static void several_holders_adopt_and_jobs_are_rejected(void **state)
     quorum_end();
 }
 
-static void a_server_counts_only_if_its_replicas_confirm(void **state)
+TEST(a_server_counts_only_if_its_replicas_confirm)
 {
-    (void)state;
     quorum_begin("...", 0);
     join(NULL, &(dlock_config){.replicas = 1});
     world_switches(on(2))->replicas = 1;
@@ -198,9 +186,8 @@ static void a_server_counts_only_if_its_replicas_confirm(void **state)
 
 /* ------------------------------------------------------------------------------------- restarts */
 
-static void restarted_servers_grant_nothing_while_an_earlier_lease_may_run(void **state)
+TEST(restarted_servers_grant_nothing_while_an_earlier_lease_may_run)
 {
-    (void)state;
     for (int offset = 0; offset < UPTIME_STEP; offset += 190) {
         quorum_begin(".....", 2);
         run(offset);
@@ -221,9 +208,8 @@ static void restarted_servers_grant_nothing_while_an_earlier_lease_may_run(void 
 }
 
 /* Redis subtracts whole seconds, so the uptime can be almost a second too long. */
-static void the_uptime_is_rounded_down(void **state)
+TEST(the_uptime_is_rounded_down)
 {
-    (void)state;
     quorum_begin("...", 1);
     run(UPTIME_STEP - 1);
     strike("yyy");
@@ -235,9 +221,8 @@ static void the_uptime_is_rounded_down(void **state)
     quorum_end();
 }
 
-static void a_restarted_minority_stores_nothing_and_is_not_flooded(void **state)
+TEST(a_restarted_minority_stores_nothing_and_is_not_flooded)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin("yy...", 1);
     for (int i = 0; i < 50; i++) {
         works_again(factory, "k");
@@ -248,9 +233,8 @@ static void a_restarted_minority_stores_nothing_and_is_not_flooded(void **state)
     quorum_end();
 }
 
-static void a_dead_minority_is_not_flooded_with_connections(void **state)
+TEST(a_dead_minority_is_not_flooded_with_connections)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin("kk...", 1);
     while (the_world.now < WORLD_START + 500) {
         works_again(factory, "k");
@@ -259,9 +243,8 @@ static void a_dead_minority_is_not_flooded_with_connections(void **state)
     quorum_end();
 }
 
-static void the_config_or_a_url_sets_the_time_to_abstain(void **state)
+TEST(the_config_or_a_url_sets_the_time_to_abstain)
 {
-    (void)state;
     static const struct {
         const char *url;
         int64_t configured, expected;
@@ -286,9 +269,8 @@ static void the_config_or_a_url_sets_the_time_to_abstain(void **state)
     }
 }
 
-static void no_lease_may_be_longer_than_the_time_to_abstain(void **state)
+TEST(no_lease_may_be_longer_than_the_time_to_abstain)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin("...", 1);
     dlock_lock *lock = new_handle();
     assert_no(dlock_acquire(factory, lock, "k", &(dlock_options){.expiry_ms = ABSTAIN + 1}), lock,
@@ -300,9 +282,8 @@ static void no_lease_may_be_longer_than_the_time_to_abstain(void **state)
     quorum_end();
 }
 
-static void release_after_may_exceed_the_time_to_abstain_but_adds_no_validity(void **state)
+TEST(release_after_may_exceed_the_time_to_abstain_but_adds_no_validity)
 {
-    (void)state;
     static const char *const faults[] = {"kk.", "ss.", "kkk"};
     for (size_t i = 0; i < 2 * COUNT(faults); i++) {
         dlock_lock *lock = &quorum_holder("...", WITH(.auto_renew = i % 2))->lock;
@@ -322,9 +303,8 @@ static void release_after_may_exceed_the_time_to_abstain_but_adds_no_validity(vo
     }
 }
 
-static void a_server_that_hides_its_uptime_does_not_count(void **state)
+TEST(a_server_that_hides_its_uptime_does_not_count)
 {
-    (void)state;
     static const char *const replies[] = {
         "-NOPERM no permissions to run the 'info' command\r\n",
         "-ERR unknown command 'INFO'\r\n",
@@ -345,9 +325,8 @@ static void a_server_that_hides_its_uptime_does_not_count(void **state)
 
 /* ---------------------------------------------------------------------------- inspect and break */
 
-static void inspect_shows_the_holder_and_its_label(void **state)
+TEST(inspect_shows_the_holder_and_its_label)
 {
-    (void)state;
     dlock_info info;
     quorum_begin(".....", 2);
     set_clocks("01234");
@@ -369,9 +348,8 @@ static void inspect_shows_the_holder_and_its_label(void **state)
     quorum_end();
 }
 
-static void a_key_without_an_expiry_is_shown_as_such_and_is_not_broken(void **state)
+TEST(a_key_without_an_expiry_is_shown_as_such_and_is_not_broken)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin("h..", 1);
     dlock_info info;
     dlock_error error;
@@ -388,9 +366,8 @@ static void a_key_without_an_expiry_is_shown_as_such_and_is_not_broken(void **st
 }
 
 /* A server without the key has no owner either, and is no vote for a value that is empty. */
-static void an_empty_value_does_not_outvote_the_holder(void **state)
+TEST(an_empty_value_does_not_outvote_the_holder)
 {
-    (void)state;
     dlock_factory *factory = quorum_begin("..khh", 1);
     struct world *first = on(0);
     model_set(first, first->database, "k", 1, "", AGES);
@@ -401,9 +378,8 @@ static void an_empty_value_does_not_outvote_the_holder(void **state)
     quorum_end();
 }
 
-static void inspect_and_break_need_replies_from_a_majority(void **state)
+TEST(inspect_and_break_need_replies_from_a_majority)
 {
-    (void)state;
     static const struct {
         const char *servers;
         bool held;
@@ -431,9 +407,8 @@ static void inspect_and_break_need_replies_from_a_majority(void **state)
     }
 }
 
-static void break_notifies_the_holder_and_hands_the_lock_over(void **state)
+TEST(break_notifies_the_holder_and_hands_the_lock_over)
 {
-    (void)state;
     struct call *holder = quorum_holder(".....", RENEWED);
     struct call *waiter = waiting_in(1, PATIENT);
     dismiss_judge();
@@ -446,9 +421,8 @@ static void break_notifies_the_holder_and_hands_the_lock_over(void **state)
     quorum_end();
 }
 
-static void a_server_command_goes_to_the_first_server(void **state)
+TEST(a_server_command_goes_to_the_first_server)
 {
-    (void)state;
     char reply[64];
     assert_true(
         dlock_server_command(quorum_begin("...", 1), "TIME", NULL, reply, sizeof reply, NULL));
@@ -479,9 +453,8 @@ static void record_event(const dlock_event *event, void *user)
     }
 }
 
-static void stats_and_events_count_each_lock_once(void **state)
+TEST(stats_and_events_count_each_lock_once)
 {
-    (void)state;
     static struct events events;
     quorum_begin("...k.", 0);
     set_distances("01203", 1);
@@ -526,9 +499,8 @@ static void heap_free(void *block, void *user)
 
 static const dlock_config counted = {.alloc = heap_alloc, .free = heap_free};
 
-static void any_allocation_may_fail(void **state)
+TEST(any_allocation_may_fail)
 {
-    (void)state;
     for (heap.fail_at = 1; heap.fail_at <= heap.calls + 1; heap.fail_at++) {
         static dlock_lock lock;
         dlock_error error;
@@ -548,9 +520,8 @@ static void any_allocation_may_fail(void **state)
     }
 }
 
-static void memory_is_reused_however_a_call_ends(void **state)
+TEST(memory_is_reused_however_a_call_ends)
 {
-    (void)state;
     memset(&heap, 0, sizeof heap);
     quorum_begin("...", 0);
     dlock_factory *factory = join(NULL, &counted);
@@ -576,9 +547,8 @@ static void memory_is_reused_however_a_call_ends(void **state)
     assert_int_equal(heap.blocks, 0);
 }
 
-static void close_releases_within_its_time_limit_although_servers_hang(void **state)
+TEST(close_releases_within_its_time_limit_although_servers_hang)
 {
-    (void)state;
     quorum_begin(".....", 1);
     struct call *holder = holder_in(0, RENEWED);
     struct call *waiter = waiting_in(0, PATIENT);
@@ -592,37 +562,5 @@ static void close_releases_within_its_time_limit_although_servers_hang(void **st
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bad_lists_of_urls_are_rejected),
-        cmocka_unit_test(any_white_space_separates_urls),
-        cmocka_unit_test(each_server_gets_its_own_login_and_database),
-        cmocka_unit_test(the_login_callback_gets_the_credentials_of_each_server),
-        cmocka_unit_test(the_password_of_the_config_goes_to_all_servers),
-        cmocka_unit_test(an_error_names_a_server_that_failed),
-        cmocka_unit_test(one_server_under_two_names_is_refused),
-        cmocka_unit_test(
-            a_name_that_leads_to_another_of_the_servers_for_a_while_only_loses_its_vote),
-        cmocka_unit_test(a_redirect_is_not_followed),
-        cmocka_unit_test(several_holders_adopt_and_jobs_are_rejected),
-        cmocka_unit_test(a_server_counts_only_if_its_replicas_confirm),
-        cmocka_unit_test(restarted_servers_grant_nothing_while_an_earlier_lease_may_run),
-        cmocka_unit_test(the_uptime_is_rounded_down),
-        cmocka_unit_test(a_restarted_minority_stores_nothing_and_is_not_flooded),
-        cmocka_unit_test(a_dead_minority_is_not_flooded_with_connections),
-        cmocka_unit_test(the_config_or_a_url_sets_the_time_to_abstain),
-        cmocka_unit_test(no_lease_may_be_longer_than_the_time_to_abstain),
-        cmocka_unit_test(release_after_may_exceed_the_time_to_abstain_but_adds_no_validity),
-        cmocka_unit_test(a_server_that_hides_its_uptime_does_not_count),
-        cmocka_unit_test(inspect_shows_the_holder_and_its_label),
-        cmocka_unit_test(a_key_without_an_expiry_is_shown_as_such_and_is_not_broken),
-        cmocka_unit_test(an_empty_value_does_not_outvote_the_holder),
-        cmocka_unit_test(inspect_and_break_need_replies_from_a_majority),
-        cmocka_unit_test(break_notifies_the_holder_and_hands_the_lock_over),
-        cmocka_unit_test(a_server_command_goes_to_the_first_server),
-        cmocka_unit_test(stats_and_events_count_each_lock_once),
-        cmocka_unit_test(any_allocation_may_fail),
-        cmocka_unit_test(memory_is_reused_however_a_call_ends),
-        cmocka_unit_test(close_releases_within_its_time_limit_although_servers_hang),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -9,13 +9,12 @@ static const dlock_options no_wait = {.expiry_ms = 10000};
 
 /* --------------------------------------------------------------------------------------- time */
 
-static void a_process_that_slept_finds_out_without_asking(void **state)
+TEST(a_process_that_slept_finds_out_without_asking)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
     int calls;
-    (void)state;
     hold(factory, &lock);
     calls = world->calls;
     world_sleep(world, 9897);
@@ -32,12 +31,11 @@ static void a_process_that_slept_finds_out_without_asking(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_clock_that_says_never_ends_every_lease(void **state)
+TEST(a_clock_that_says_never_ends_every_lease)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
-    (void)state;
     hold(factory, &lock);
     world->now = DLOCKI_NEVER;
     assert_false(dlock_is_acquired(&lock));
@@ -46,13 +44,12 @@ static void a_clock_that_says_never_ends_every_lease(void **state)
     world_close_clean(world, factory);
 }
 
-static void a_server_clock_set_forward_is_lost_at_the_next_contact(void **state)
+TEST(a_server_clock_set_forward_is_lost_at_the_next_contact)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
     uint64_t fence;
-    (void)state;
     hold(factory, &lock);
     fence = dlock_fence(&lock);
     world->jump_ms = 20000;
@@ -63,14 +60,13 @@ static void a_server_clock_set_forward_is_lost_at_the_next_contact(void **state)
     world_close_clean(world, factory);
 }
 
-static void an_expiry_that_promises_nothing_is_an_argument_and_sends_nothing(void **state)
+TEST(an_expiry_that_promises_nothing_is_an_argument_and_sends_nothing)
 {
     static const int64_t expiries[] = {-1, INT64_MIN, 1, 2, DLOCK_EXPIRY_MAX_MS + 1, INT64_MAX};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     int sends;
-    (void)state;
     for (size_t i = 0; i < sizeof expiries / sizeof *expiries; i++) {
         dlock_options options = {.expiry_ms = expiries[i]};
         assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_ARGUMENT);
@@ -86,7 +82,7 @@ static void an_expiry_that_promises_nothing_is_an_argument_and_sends_nothing(voi
     world_close_clean(world, factory);
 }
 
-static void extreme_numbers_saturate_and_a_late_clock_is_no_matter(void **state)
+TEST(extreme_numbers_saturate_and_a_late_clock_is_no_matter)
 {
     static const dlock_options extreme = {.expiry_ms = DLOCK_EXPIRY_MAX_MS,
                                           .retry_count = INT32_MAX,
@@ -103,7 +99,6 @@ static void extreme_numbers_saturate_and_a_late_clock_is_no_matter(void **state)
     struct world *world = world_begin();
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->now = INT64_C(1) << 62;
     factory = world_open(world, &patient);
     world_hold(world, "k", 500);
@@ -120,13 +115,12 @@ static void extreme_numbers_saturate_and_a_late_clock_is_no_matter(void **state)
 
 /* ---------------------------------------------------------------------------- release, extend */
 
-static void a_second_release_is_lost_without_a_byte(void **state)
+TEST(a_second_release_is_lost_without_a_byte)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
     int sends;
-    (void)state;
     hold(factory, &lock);
     assert_yes(dlock_release(&lock), &lock);
     sends = world->sends;
@@ -136,10 +130,9 @@ static void a_second_release_is_lost_without_a_byte(void **state)
     world_close_clean(world, factory);
 }
 
-static void what_somebody_else_holds_by_now_is_not_touched(void **state)
+TEST(what_somebody_else_holds_by_now_is_not_touched)
 {
     static const int64_t lease = 10000;
-    (void)state;
     for (int verb = 0; verb < 2; verb++) {
         for (int taken = 0; taken < 2; taken++) {
             struct world *world = world_begin();
@@ -163,12 +156,11 @@ static void what_somebody_else_holds_by_now_is_not_touched(void **state)
     }
 }
 
-static void a_failed_release_is_unreachable_and_may_be_called_again(void **state)
+TEST(a_failed_release_is_unreachable_and_may_be_called_again)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
-    (void)state;
     hold(factory, &lock);
     world->down = true;
     server_dies(world);
@@ -187,9 +179,8 @@ static void a_failed_release_is_unreachable_and_may_be_called_again(void **state
     world_close_clean(world, factory);
 }
 
-static void a_failed_release_is_undone_by_a_later_call_or_close(void **state)
+TEST(a_failed_release_is_undone_by_a_later_call_or_close)
 {
-    (void)state;
     for (int by_close = 0; by_close < 2; by_close++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -213,7 +204,7 @@ static void use_the_connection(dlock_factory *factory)
 }
 
 /* A release that was obeyed, its reply lost, the second one told "not yours". */
-static void rule_12_a_lost_release_is_true_only_while_it_must_have_been_ours(void **state)
+TEST(rule_12_a_lost_release_is_true_only_while_it_must_have_been_ours)
 {
     static const struct {
         int64_t before; /* asked so long after the grant */
@@ -223,7 +214,6 @@ static void rule_12_a_lost_release_is_true_only_while_it_must_have_been_ours(voi
                  {8897, DLOCK_OK}, /* read at 9897, the last valid instant */
                  {8898, DLOCK_UNREACHABLE},
                  {9500, DLOCK_UNREACHABLE}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
@@ -243,12 +233,11 @@ static void rule_12_a_lost_release_is_true_only_while_it_must_have_been_ours(voi
     }
 }
 
-static void theirs_is_not_touched_by_the_second_release(void **state)
+TEST(theirs_is_not_touched_by_the_second_release)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
-    (void)state;
     hold(factory, &lock);
     world_sleep(world, 9500);
     use_the_connection(factory);
@@ -262,13 +251,12 @@ static void theirs_is_not_touched_by_the_second_release(void **state)
     world_close_clean(world, factory);
 }
 
-static void e_an_extend_is_sent_again_once_and_no_more(void **state)
+TEST(e_an_extend_is_sent_again_once_and_no_more)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
     int64_t left;
-    (void)state;
     hold(factory, &lock);
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_EXTEND);
     assert_yes(dlock_extend(&lock, 20000), &lock);
@@ -281,12 +269,11 @@ static void e_an_extend_is_sent_again_once_and_no_more(void **state)
     world_close_clean(world, factory);
 }
 
-static void e_extend_never_shortens_and_zero_means_as_acquired(void **state)
+TEST(e_extend_never_shortens_and_zero_means_as_acquired)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
-    (void)state;
     hold(factory, &lock);
     assert_yes(dlock_extend(&lock, 500), &lock);
     assert_int_equal(dlock_remaining_ms(&lock), 9898);
@@ -302,12 +289,11 @@ static void e_extend_never_shortens_and_zero_means_as_acquired(void **state)
 }
 
 /* A replica that has missed the long extend takes over behind the same address. */
-static void a_short_extend_confirms_all_of_the_validity(void **state)
+TEST(a_short_extend_confirms_all_of_the_validity)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
-    (void)state;
     hold(factory, &lock);
     assert_yes(dlock_extend(&lock, 50000), &lock);
     world_find(world, "k")->ends -= 40000;
@@ -317,12 +303,11 @@ static void a_short_extend_confirms_all_of_the_validity(void **state)
     world_close_clean(world, factory);
 }
 
-static void e_an_extend_is_dated_before_its_own_send(void **state)
+TEST(e_an_extend_is_dated_before_its_own_send)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
-    (void)state;
     hold(factory, &lock);
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = 700;
     assert_yes(dlock_extend(&lock, 20000), &lock);
@@ -337,13 +322,12 @@ static void e_an_extend_is_dated_before_its_own_send(void **state)
 }
 
 /* An extend whose answer was lost may have been obeyed: what is said about the lapse holds. */
-static void e_a_lost_extend_is_part_of_when_the_lock_lapses(void **state)
+TEST(e_a_lost_extend_is_part_of_when_the_lock_lapses)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock other = DLOCK_INIT;
     dlock_lock lock;
-    (void)state;
     hold(factory, &lock);
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_EXTEND)->times = 2;
     assert_no(dlock_extend(&lock, 600000), &lock, DLOCK_UNREACHABLE);
@@ -360,7 +344,7 @@ static void e_a_lost_extend_is_part_of_when_the_lock_lapses(void **state)
     world_close_clean(world, factory);
 }
 
-static void verbs_on_the_wrong_handle_are_arguments_without_a_byte(void **state)
+TEST(verbs_on_the_wrong_handle_are_arguments_without_a_byte)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
@@ -368,7 +352,6 @@ static void verbs_on_the_wrong_handle_are_arguments_without_a_byte(void **state)
     dlock_lock lock;
     dlock_lock copy;
     int sends;
-    (void)state;
     assert_no(dlock_extend(&unused, 0), &unused, DLOCK_ARGUMENT);
     assert_no(dlock_release(&unused), &unused, DLOCK_ARGUMENT);
     assert_no(dlock_acquire(NULL, &unused, "k", NULL), &unused, DLOCK_ARGUMENT);
@@ -395,13 +378,12 @@ static void verbs_on_the_wrong_handle_are_arguments_without_a_byte(void **state)
     world_close_clean(world, factory);
 }
 
-static void forget_sends_nothing_and_frees_the_handle(void **state)
+TEST(forget_sends_nothing_and_frees_the_handle)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
     int sends;
-    (void)state;
     hold(factory, &lock);
     sends = world->sends;
     dlock_forget(&lock);
@@ -416,14 +398,13 @@ static void forget_sends_nothing_and_frees_the_handle(void **state)
     world_close_clean(world, factory);
 }
 
-static void fail_open_is_true_when_nobody_could_tell_and_only_then(void **state)
+TEST(fail_open_is_true_when_nobody_could_tell_and_only_then)
 {
     static const dlock_options open = {.expiry_ms = 10000, .fail_open = true, .retry_count = 1};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     int sends;
-    (void)state;
     world_hold(world, "k", 100000);
     assert_no(dlock_acquire(factory, &lock, "k", &open), &lock, DLOCK_BUSY);
     assert_false(dlock_is_degraded(&lock));
@@ -451,12 +432,11 @@ static void fail_open_is_true_when_nobody_could_tell_and_only_then(void **state)
 }
 
 /* wait_ms may end just behind an ask that nobody can have answered yet: the last answer counts. */
-static void a_wait_that_ends_behind_a_fresh_ask_is_no_failure_of_the_server(void **state)
+TEST(a_wait_that_ends_behind_a_fresh_ask_is_no_failure_of_the_server)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world->latency_ms = 5;
     world_hold(world, "k", 100000);
     for (int64_t wait = 50; wait < 200; wait++) {
@@ -471,13 +451,12 @@ static void a_wait_that_ends_behind_a_fresh_ask_is_no_failure_of_the_server(void
 }
 
 /* A degraded lock whose ask may have been obeyed all the same: that is undone. */
-static void a_degraded_lock_leaves_no_orphan(void **state)
+TEST(a_degraded_lock_leaves_no_orphan)
 {
     static const dlock_options open = {.expiry_ms = 60000, .fail_open = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_ASK)->times = 2;
     assert_yes(dlock_acquire(factory, &lock, "k", &open), &lock);
     assert_true(dlock_is_degraded(&lock));
@@ -485,13 +464,12 @@ static void a_degraded_lock_leaves_no_orphan(void **state)
     assert_false(dlock_is_acquired(&lock));
 }
 
-static void close_gives_back_what_is_held_and_marks_it_unused(void **state)
+TEST(close_gives_back_what_is_held_and_marks_it_unused)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock locks[100];
     char key[16];
-    (void)state;
     memset(locks, 0, sizeof locks);
     for (int i = 0; i < 60; i++) {
         (void)snprintf(key, sizeof key, "k%d", i);
@@ -506,14 +484,13 @@ static void close_gives_back_what_is_held_and_marks_it_unused(void **state)
 }
 
 /* A copy of a lost handle is not the one in the books. It becomes a handle of its own. */
-static void a_copy_of_a_lost_handle_may_acquire(void **state)
+TEST(a_copy_of_a_lost_handle_may_acquire)
 {
     static const dlock_options watched = {.expiry_ms = 1000, .on_lost = nobody_cares};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_lock copy;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "k", &watched), &lock);
     copy = lock;
     assert_no(dlock_acquire(factory, &copy, "other", &no_wait), &copy, DLOCK_ARGUMENT);
@@ -539,14 +516,13 @@ static void never_called(dlock_lock *lock, bool answer, void *user)
 }
 
 /* "May be freed as soon as dlock_acquire has answered false": the books must not know it then. */
-static void a_lost_handle_is_free_behind_an_acquire_that_is_nonsense(void **state)
+TEST(a_lost_handle_is_free_behind_an_acquire_that_is_nonsense)
 {
     static const dlock_options watched = {.expiry_ms = 1000, .on_lost = nobody_cares};
     static const dlock_options nonsense = {.wait_ms = -7};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     for (int i = 0; i < 4; i++) {
         bool answer;
         assert_yes(dlock_acquire(factory, &lock, "k", &watched), &lock);
@@ -562,14 +538,13 @@ static void a_lost_handle_is_free_behind_an_acquire_that_is_nonsense(void **stat
     world_close_clean(world, factory);
 }
 
-static void a_degraded_lock_is_given_back_without_a_byte(void **state)
+TEST(a_degraded_lock_is_given_back_without_a_byte)
 {
     static const dlock_options open = {.expiry_ms = 60000, .fail_open = true};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
     int sends;
-    (void)state;
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_ASK)->times = 2;
     assert_yes(dlock_acquire(factory, &lock, "k", &open), &lock);
     assert_true(dlock_is_degraded(&lock));
@@ -587,7 +562,7 @@ static void a_degraded_lock_is_given_back_without_a_byte(void **state)
 }
 
 /* A cancel that comes between the claim of the handle and the first look at the call. */
-static void a_cancel_before_the_first_byte_ends_the_call(void **state)
+TEST(a_cancel_before_the_first_byte_ends_the_call)
 {
     for (int fails = 0; fails < 2; fails++) {
         struct world *world = world_begin();
@@ -629,13 +604,12 @@ static void tell_lost(dlock_lock *lock, void *user)
 
 /* Another thread drives meanwhile, and sees the end before the loop has told the beginning: then it
  * was never ours, and there is no loss to be told. */
-static void what_ends_before_it_is_told_was_not_acquired(void **state)
+TEST(what_ends_before_it_is_told_was_not_acquired)
 {
     static const dlock_options options = {.expiry_ms = 1000, .on_lost = tell_lost};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     told[0] = 0;
     assert_true(dlock_acquire_start(factory, &lock, "k", &options, tell_done, NULL));
     (void)call_step(world, factory);
@@ -673,14 +647,13 @@ static void try_everything(dlock_lock *lock, bool answer, void *user)
     refused_at_close++;
 }
 
-static void while_a_factory_is_closed_nothing_begins(void **state)
+TEST(while_a_factory_is_closed_nothing_begins)
 {
     static const dlock_options waits = {.expiry_ms = 10000, .wait_ms = 60000};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
     dlock_lock waiting = DLOCK_INIT;
-    (void)state;
     hold(factory, &lock);
     held_at_close = &lock;
     refused_at_close = 0;
@@ -718,7 +691,7 @@ static void is_forgotten_meanwhile(dlock_lock *lock, void *user)
 }
 
 /* So that its user may free the handle behind that. */
-static void forget_returns_behind_a_callback_of_another_thread(void **state)
+TEST(forget_returns_behind_a_callback_of_another_thread)
 {
     pthread_t thread;
     const dlock_options options = {
@@ -726,7 +699,6 @@ static void forget_returns_behind_a_callback_of_another_thread(void **state)
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     forgotten = false;
     assert_yes(dlock_acquire(factory, &lock, "k", &options), &lock);
     world_sleep(world, 2000);
@@ -739,14 +711,13 @@ static void forget_returns_behind_a_callback_of_another_thread(void **state)
 
 /* --------------------------------------------------------------------------------------- fork */
 
-static void another_process_may_only_close_and_sends_nothing(void **state)
+TEST(another_process_may_only_close_and_sends_nothing)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
     dlock_lock other = DLOCK_INIT;
     int sends;
-    (void)state;
     hold(factory, &lock);
     sends = world->sends;
     world->pid = 4712;
@@ -765,14 +736,13 @@ static void another_process_may_only_close_and_sends_nothing(void **state)
 }
 
 /* What another thread was changing at the moment of the fork is not touched. It is leaked. */
-static void a_child_that_was_forked_in_the_middle_of_something_only_closes(void **state)
+TEST(a_child_that_was_forked_in_the_middle_of_something_only_closes)
 {
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock;
     redisReader *reader;
     int sends;
-    (void)state;
     hold(factory, &lock);
     sends = world->sends;
     reader = factory->node.link.reader;
@@ -789,13 +759,12 @@ static void a_child_that_was_forked_in_the_middle_of_something_only_closes(void 
     redisReaderFree(reader);
 }
 
-static void a_lease_that_ended_unnoticed_is_the_reason(void **state)
+TEST(a_lease_that_ended_unnoticed_is_the_reason)
 {
     static const dlock_options second = {.expiry_ms = 1000};
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "k", &second), &lock);
     world_sleep(world, dlock_remaining_ms(&lock) - 1);
     assert_code(&lock, DLOCK_OK);
@@ -811,7 +780,7 @@ static void release_in_on_lost(dlock_lock *lock, void *user)
 }
 
 /* dlock_close runs an on_lost that is left over. The release must not wait for that to return. */
-static void on_lost_may_release_while_the_factory_closes(void **state)
+TEST(on_lost_may_release_while_the_factory_closes)
 {
     int released = 0;
     const dlock_options watched = {
@@ -819,7 +788,6 @@ static void on_lost_may_release_while_the_factory_closes(void **state)
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "k", &watched), &lock);
     world_sleep(world, 200);
     dlocki_factory_lock(factory);
@@ -831,41 +799,6 @@ static void on_lost_may_release_while_the_factory_closes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_process_that_slept_finds_out_without_asking),
-        cmocka_unit_test(a_clock_that_says_never_ends_every_lease),
-        cmocka_unit_test(a_server_clock_set_forward_is_lost_at_the_next_contact),
-        cmocka_unit_test(an_expiry_that_promises_nothing_is_an_argument_and_sends_nothing),
-        cmocka_unit_test(extreme_numbers_saturate_and_a_late_clock_is_no_matter),
-        cmocka_unit_test(a_second_release_is_lost_without_a_byte),
-        cmocka_unit_test(what_somebody_else_holds_by_now_is_not_touched),
-        cmocka_unit_test(a_failed_release_is_unreachable_and_may_be_called_again),
-        cmocka_unit_test(a_failed_release_is_undone_by_a_later_call_or_close),
-        cmocka_unit_test(rule_12_a_lost_release_is_true_only_while_it_must_have_been_ours),
-        cmocka_unit_test(theirs_is_not_touched_by_the_second_release),
-        cmocka_unit_test(e_an_extend_is_sent_again_once_and_no_more),
-        cmocka_unit_test(e_extend_never_shortens_and_zero_means_as_acquired),
-        cmocka_unit_test(a_short_extend_confirms_all_of_the_validity),
-        cmocka_unit_test(e_an_extend_is_dated_before_its_own_send),
-        cmocka_unit_test(e_a_lost_extend_is_part_of_when_the_lock_lapses),
-        cmocka_unit_test(verbs_on_the_wrong_handle_are_arguments_without_a_byte),
-        cmocka_unit_test(forget_sends_nothing_and_frees_the_handle),
-        cmocka_unit_test(fail_open_is_true_when_nobody_could_tell_and_only_then),
-        cmocka_unit_test(a_wait_that_ends_behind_a_fresh_ask_is_no_failure_of_the_server),
-        cmocka_unit_test(a_degraded_lock_leaves_no_orphan),
-        cmocka_unit_test(close_gives_back_what_is_held_and_marks_it_unused),
-        cmocka_unit_test(another_process_may_only_close_and_sends_nothing),
-        cmocka_unit_test(a_copy_of_a_lost_handle_may_acquire),
-        cmocka_unit_test(a_lost_handle_is_free_behind_an_acquire_that_is_nonsense),
-        cmocka_unit_test(a_degraded_lock_is_given_back_without_a_byte),
-        cmocka_unit_test(a_cancel_before_the_first_byte_ends_the_call),
-        cmocka_unit_test(what_ends_before_it_is_told_was_not_acquired),
-        cmocka_unit_test(while_a_factory_is_closed_nothing_begins),
-        cmocka_unit_test(a_child_that_was_forked_in_the_middle_of_something_only_closes),
-        cmocka_unit_test(forget_returns_behind_a_callback_of_another_thread),
-        cmocka_unit_test(a_lease_that_ended_unnoticed_is_the_reason),
-        cmocka_unit_test(on_lost_may_release_while_the_factory_closes),
-    };
     watchdog(120);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

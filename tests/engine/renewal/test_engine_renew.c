@@ -51,10 +51,9 @@ static int64_t due_after(int64_t sent, int64_t expiry)
     return at - at % (expiry / 16);
 }
 
-static void a_lease_is_renewed_at_each_third_of_it(void **state)
+TEST(a_lease_is_renewed_at_each_third_of_it)
 {
     static const int64_t expiries[] = {300, 3000, 30000, 100000};
-    (void)state;
     for (size_t i = 0; i < sizeof expiries / sizeof *expiries; i++) {
         for (int64_t start = 0; start < 100; start += 17) {
             dlock_options options = {.expiry_ms = expiries[i], .auto_renew = true};
@@ -87,13 +86,12 @@ static void a_lease_is_renewed_at_each_third_of_it(void **state)
     }
 }
 
-static void without_auto_renew_nothing_is_renewed(void **state)
+TEST(without_auto_renew_nothing_is_renewed)
 {
     static const dlock_options plain = {.expiry_ms = EXPIRY};
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct call *call = crowd_take(crowd, 0, "k", &plain);
     int64_t ends = record_of(&call->lock)->_valid_until;
-    (void)state;
     crowd_run(crowd, 2 * EXPIRY);
     assert_int_equal(renewals(crowd->world), 0);
     assert_int_equal(call->lost, 1);
@@ -103,7 +101,7 @@ static void without_auto_renew_nothing_is_renewed(void **state)
 }
 
 /* Two hundred that were acquired within a round instant's reach cost a handful of flights. */
-static void many_leases_are_renewed_together(void **state)
+TEST(many_leases_are_renewed_together)
 {
     enum { CALLS = 200, LONG = 30000 };
     static const dlock_options options = {.expiry_ms = LONG, .auto_renew = true};
@@ -112,7 +110,6 @@ static void many_leases_are_renewed_together(void **state)
     int64_t last = 0;
     int instants = 0;
     int sends;
-    (void)state;
     for (int i = 0; i < CALLS; i++) {
         char key[16];
         (void)snprintf(key, sizeof key, "k%d", i);
@@ -141,13 +138,12 @@ static void many_leases_are_renewed_together(void **state)
 }
 
 /* Behind a failover every lock is renewed at once, on a server that knows no script. */
-static void a_script_that_is_gone_is_brought_before_the_others_ask_for_it(void **state)
+TEST(a_script_that_is_gone_is_brought_before_the_others_ask_for_it)
 {
     enum { CALLS = 300 };
     static const dlock_options options = {.expiry_ms = 30000, .auto_renew = true};
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
-    (void)state;
     for (int i = 0; i < CALLS; i++) {
         char key[16];
         (void)snprintf(key, sizeof key, "k%d", i);
@@ -164,7 +160,7 @@ static void a_script_that_is_gone_is_brought_before_the_others_ask_for_it(void *
 
 /* ------------------------------------------------------------------------------ tried again: D8 */
 
-static void whatever_befalls_a_renewal_it_is_tried_again(void **state)
+TEST(whatever_befalls_a_renewal_it_is_tried_again)
 {
     static const struct {
         enum fault_kind kind;
@@ -185,7 +181,6 @@ static void whatever_befalls_a_renewal_it_is_tried_again(void **state)
                  {FAULT_ANSWER, "$5\r\nhello\r\n", 0},
                  {FAULT_MORE, "+OK\r\n", 0},
                  {FAULT_TWICE, NULL, 0}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         for (int n = 1; n <= 2; n++) {
             for (int skip = 0; skip < 3; skip++) {
@@ -216,10 +211,9 @@ static void whatever_befalls_a_renewal_it_is_tried_again(void **state)
 }
 
 /* It does not wait for an answer for so long that there is no time for another try. */
-static void a_short_lease_is_tried_again_before_it_ends(void **state)
+TEST(a_short_lease_is_tried_again_before_it_ends)
 {
     static const dlock_options options = {.expiry_ms = 600, .auto_renew = true};
-    (void)state;
     for (int skip = 0; skip < 5; skip++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct call *call = crowd_take(crowd, 0, "k", &options);
@@ -232,9 +226,8 @@ static void a_short_lease_is_tried_again_before_it_ends(void **state)
     }
 }
 
-static void scripts_and_connections_that_are_gone_are_no_matter(void **state)
+TEST(scripts_and_connections_that_are_gone_are_no_matter)
 {
-    (void)state;
     for (int64_t at = 900; at < 1100; at += 3) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct call *call = crowd_take(crowd, 0, "k", &renewed);
@@ -247,7 +240,7 @@ static void scripts_and_connections_that_are_gone_are_no_matter(void **state)
 }
 
 /* "Later" is asked again at a pace, not in a loop, until it is too late. */
-static void a_server_that_says_later_is_asked_at_a_pace(void **state)
+TEST(a_server_that_says_later_is_asked_at_a_pace)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
@@ -255,7 +248,6 @@ static void a_server_that_says_later_is_asked_at_a_pace(void **state)
     int64_t ends = record_of(&call->lock)->_valid_until;
     int64_t pace = 250 + 2 * LATENCY;
     int64_t first = due_after(world_nth(world, DLOCKI_COMMAND_ASK, 0)->at - LATENCY, EXPIRY);
-    (void)state;
     world_answer(world, DLOCKI_COMMAND_EXTEND, "-LOADING x\r\n")->times = 0;
     crowd_run(crowd, 2 * EXPIRY);
     assert_int_equal(call->lost, 1);
@@ -273,9 +265,8 @@ static void a_server_that_says_later_is_asked_at_a_pace(void **state)
 
 /* The server stops at a moment of a renewal's life; the lock is lost when its validity ends, to the
  * millisecond, and that is told once. */
-static void a_server_that_stops_costs_the_lock_when_validity_ends(void **state)
+TEST(a_server_that_stops_costs_the_lock_when_validity_ends)
 {
-    (void)state;
     for (int64_t at = 1; at < 2200; at += 13) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -306,9 +297,8 @@ static void a_server_that_stops_costs_the_lock_when_validity_ends(void **state)
     }
 }
 
-static void what_the_server_does_not_know_any_more_is_lost_at_the_next_renewal(void **state)
+TEST(what_the_server_does_not_know_any_more_is_lost_at_the_next_renewal)
 {
-    (void)state;
     for (int foreign = 0; foreign < 2; foreign++) {
         for (int64_t at = 10; at < 3100; at += 101) {
             struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -340,9 +330,8 @@ static void what_the_server_does_not_know_any_more_is_lost_at_the_next_renewal(v
 }
 
 /* dlock_break: the holder is told by its inbox. */
-static void what_is_taken_away_is_lost_at_once(void **state)
+TEST(what_is_taken_away_is_lost_at_once)
 {
-    (void)state;
     for (int64_t at = 40; at < 2100; at += 3) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -368,9 +357,8 @@ static void what_is_taken_away_is_lost_at_once(void **state)
 }
 
 /* The extend was obeyed just before; its answer is heard of last, and says nothing any more. */
-static void what_is_taken_away_during_an_extend_is_lost(void **state)
+TEST(what_is_taken_away_during_an_extend_is_lost)
 {
-    (void)state;
     for (int64_t at = 1; at < 4 * LATENCY; at++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -394,10 +382,9 @@ static void what_is_taken_away_during_an_extend_is_lost(void **state)
 
 /* ---------------------------------------------------------------- process is not called: V2, D7 */
 
-static void what_ended_while_the_loop_was_blocked_is_lost_and_not_renewed(void **state)
+TEST(what_ended_while_the_loop_was_blocked_is_lost_and_not_renewed)
 {
     static const int64_t expiries[] = {3000, 1000, 60000, 2000, 20000};
-    (void)state;
     for (int64_t blocked = 500; blocked <= 10000; blocked += 500) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -431,9 +418,8 @@ static void what_ended_while_the_loop_was_blocked_is_lost_and_not_renewed(void *
 }
 
 /* The renewal was obeyed in time, but its answer is read when the old lease is over. */
-static void an_answer_that_is_read_after_the_end_renews_nothing(void **state)
+TEST(an_answer_that_is_read_after_the_end_renews_nothing)
 {
-    (void)state;
     for (int64_t late = -1; late < 900; late += 10) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -456,12 +442,11 @@ static void an_answer_that_is_read_after_the_end_renews_nothing(void **state)
 
 /* When the process goes on, the factory's own thread may be the first to look, and it leaves the
  * connection to a caller: what he has not read yet did not come too late. */
-static void an_answer_that_nobody_has_read_yet_is_not_overdue(void **state)
+TEST(an_answer_that_nobody_has_read_yet_is_not_overdue)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     dlock_factory *factory = crowd->factories[0];
     struct call *call;
-    (void)state;
     crowd_take(crowd, 0, "a", &renewed);
     call = crowd_acquire(crowd, 0, "k", &renewed);
     crowd->stopped[0] = true;
@@ -478,12 +463,11 @@ static void an_answer_that_nobody_has_read_yet_is_not_overdue(void **state)
 }
 
 /* Then the lock is still held, and the renewal that was under way goes on. */
-static void a_release_that_is_not_begun_leaves_the_renewal_alone(void **state)
+TEST(a_release_that_is_not_begun_leaves_the_renewal_alone)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     dlock_factory *factory = crowd->factories[0];
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
-    (void)state;
     crowd_run(crowd, record_of(&call->lock)->_wake_at + 1 - crowd->world->now);
     factory->alloc = no_memory;
     dlocki_item *spare = factory->node.debts.spare.first;
@@ -507,12 +491,11 @@ static void note_order(struct call *call)
     lost_order[lost_count++] = (int)(call - the_crowd.calls);
 }
 
-static void what_is_overdue_is_told_in_the_order_in_which_it_was_due(void **state)
+TEST(what_is_overdue_is_told_in_the_order_in_which_it_was_due)
 {
     static const int64_t expiries[] = {3000, 1000, 2500, 2000, 1500};
     static const int expected[] = {1, 4, 3, 2, 0};
     struct crowd *crowd = crowd_begin(1, LATENCY);
-    (void)state;
     lost_count = 0;
     for (int i = 0; i < 5; i++) {
         dlock_options options = {.expiry_ms = expiries[i], .auto_renew = true};
@@ -530,10 +513,9 @@ static void what_is_overdue_is_told_in_the_order_in_which_it_was_due(void **stat
 
 /* ------------------------------------------------------------------------------ max_hold_ms: E9 */
 
-static void after_max_hold_ms_it_is_not_renewed_and_others_get_in(void **state)
+TEST(after_max_hold_ms_it_is_not_renewed_and_others_get_in)
 {
     static const dlock_options waits = {.expiry_ms = EXPIRY, .wait_ms = 60000};
-    (void)state;
     for (int64_t most = 100; most < 9000; most += 233) {
         dlock_options options = {.expiry_ms = EXPIRY, .auto_renew = true, .max_hold_ms = most};
         struct crowd *crowd = crowd_begin(2, LATENCY);
@@ -558,14 +540,13 @@ static void after_max_hold_ms_it_is_not_renewed_and_others_get_in(void **state)
 }
 
 /* Nor is one tried again that failed before. */
-static void after_max_hold_ms_no_renewal_is_tried_again(void **state)
+TEST(after_max_hold_ms_no_renewal_is_tried_again)
 {
     static const dlock_options options = {
         .expiry_ms = EXPIRY, .auto_renew = true, .max_hold_ms = 1500};
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
     struct call *call = crowd_take(crowd, 0, "k", &options);
-    (void)state;
     world_answer(world, DLOCKI_COMMAND_EXTEND, "-LOADING x\r\n")->times = 0;
     crowd_run(crowd, EXPIRY);
     assert_int_equal(call->lost, 1);
@@ -607,9 +588,8 @@ static void release_around(int64_t at, bool owed, bool broken, int64_t latency)
     end(crowd);
 }
 
-static void what_is_given_back_during_a_renewal_is_not_renewed_again(void **state)
+TEST(what_is_given_back_during_a_renewal_is_not_renewed_again)
 {
-    (void)state;
     for (int64_t at = 780; at < 960; at++) {
         for (int how = 0; how < 4; how++) {
             release_around(at, how % 2 != 0, how >= 2, 5 + at % 20);
@@ -618,21 +598,19 @@ static void what_is_given_back_during_a_renewal_is_not_renewed_again(void **stat
 }
 
 /* The server has run a long extend whose reply was lost. */
-static void an_extend_keeps_a_lease_that_is_longer_than_the_client_knows(void **state)
+TEST(an_extend_keeps_a_lease_that_is_longer_than_the_client_knows)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
-    (void)state;
     world_find(crowd->world, "k")->ends += 100000;
     assert_yes(dlock_extend(&call->lock, 100), &call->lock);
     assert_true(world_lease(crowd->world, "k") > 100000);
     crowd_close(crowd);
 }
 
-static void a_user_may_extend_meanwhile(void **state)
+TEST(a_user_may_extend_meanwhile)
 {
     static const int64_t extends[] = {0, 100, 20000};
-    (void)state;
     for (int64_t at = 780; at < 960; at++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
@@ -660,13 +638,12 @@ static void a_user_may_extend_meanwhile(void **state)
 }
 
 /* What it is to be extended by in the end says the caller, not the renewal that was under way. */
-static void a_renewal_does_not_answer_an_extend(void **state)
+TEST(a_renewal_does_not_answer_an_extend)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
     struct world *world = crowd->world;
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
     int64_t due = due_after(world_nth(world, DLOCKI_COMMAND_ASK, 0)->at - LATENCY, EXPIRY);
-    (void)state;
     crowd_run(crowd, due + 1 - world->now);
     call->told = 0;
     assert_true(dlock_extend_start(&call->lock, 20000, crowd_done, call));
@@ -680,7 +657,7 @@ static void a_renewal_does_not_answer_an_extend(void **state)
 
 /* ------------------------------------------------------------------------------------- degraded */
 
-static void a_degraded_lock_is_renewed_without_a_byte(void **state)
+TEST(a_degraded_lock_is_renewed_without_a_byte)
 {
     static const dlock_options open = {.expiry_ms = EXPIRY, .auto_renew = true, .fail_open = true};
     static const dlock_options ends = {
@@ -690,7 +667,6 @@ static void a_degraded_lock_is_renewed_without_a_byte(void **state)
     struct call *call;
     struct call *other;
     int sends;
-    (void)state;
     world->down = true;
     call = crowd_take(crowd, 0, "k", &open);
     other = crowd_take(crowd, 0, "j", &ends);
@@ -739,11 +715,10 @@ static void forget_it(struct call *call)
     dlock_forget(&call->lock);
 }
 
-static void on_lost_may_call_whatever_it_likes(void **state)
+TEST(on_lost_may_call_whatever_it_likes)
 {
     static void (*const calls[])(struct call *) = {release_it, acquire_it_again, acquire_another,
                                                    forget_it};
-    (void)state;
     for (int how = 0; how < 3; how++) { /* what it was lost by */
         for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
             struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -857,9 +832,8 @@ static const struct {
 };
 
 /* Asked in each of the ways in which a program may come to know it. */
-static void a_lost_lock_says_why_it_was_not_renewed(void **state)
+TEST(a_lost_lock_says_why_it_was_not_renewed)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(causes); i++) {
         for (int how = 0; how < 3; how++) {
             struct crowd *crowd = begin_witnessed(WITH_PASSWORD, NULL);
@@ -896,13 +870,12 @@ static void a_lost_lock_says_why_it_was_not_renewed(void **state)
 }
 
 /* A failure that was made good, or that befell an earlier lock of this handle, is no cause. */
-static void a_lost_lock_does_not_blame_what_was_mended(void **state)
+TEST(a_lost_lock_does_not_blame_what_was_mended)
 {
     enum { RENEWED_AGAIN, EXTENDED, ACQUIRED_AGAIN, TAKEN_AWAY, WAYS };
     static const dlock_options brief = {
         .expiry_ms = EXPIRY, .auto_renew = true, .max_hold_ms = 1500};
     static const dlock_options unrenewed = {.expiry_ms = EXPIRY};
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         struct crowd *crowd = begin_witnessed(WITH_PASSWORD, NULL);
         struct world *world = crowd->world;
@@ -934,12 +907,11 @@ static void a_lost_lock_does_not_blame_what_was_mended(void **state)
 }
 
 /* Whoever renews by calls of his own reads in the log why that did not do. */
-static void a_lost_lock_says_why_an_extend_had_failed(void **state)
+TEST(a_lost_lock_says_why_an_extend_had_failed)
 {
     static const dlock_options plain = {.expiry_ms = EXPIRY};
     struct crowd *crowd = begin_witnessed(WITH_PASSWORD, NULL);
     struct call *call = crowd_take(crowd, 0, "k", &plain);
-    (void)state;
     world_answer(crowd->world, DLOCKI_COMMAND_EXTEND, "-LOADING x\r\n");
     assert_no(dlock_extend(&call->lock, 0), &call->lock, DLOCK_UNREACHABLE);
     crowd_run(crowd, 2 * EXPIRY);
@@ -950,7 +922,7 @@ static void a_lost_lock_says_why_an_extend_had_failed(void **state)
 }
 
 /* On either connection, and OK only where it was we who closed the factory. */
-static void whatever_ends_a_connection_is_said(void **state)
+TEST(whatever_ends_a_connection_is_said)
 {
     static const struct {
         void (*happens)(struct world *);
@@ -963,7 +935,6 @@ static void whatever_ends_a_connection_is_said(void **state)
         {password_changes, "password", 3},
         {server_stops, "did not reply in time", 1},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cuts); i++) {
         struct crowd *crowd = begin_witnessed(WITH_PASSWORD, NULL);
         crowd_take(crowd, 0, "k", &renewed);
@@ -1002,14 +973,13 @@ static void log_in(char *username, char *password, size_t size, void *user)
 }
 
 /* Each new connection asks, and none that did not come up. All that time the lock is ours. */
-static void a_lock_is_renewed_through_any_number_of_passwords(void **state)
+TEST(a_lock_is_renewed_through_any_number_of_passwords)
 {
     static const dlock_config config = {.login = log_in};
     char passwords[2][32] = {SEKRET "-one", ""};
     struct crowd *crowd = begin_witnessed(WITH_PASSWORD, &config);
     struct world *world = crowd->world;
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
-    (void)state;
     crowd_run(crowd, 100);
     assert_int_equal(witness.logins, 2);
     assert_string_equal(witness.saw_username, "");
@@ -1037,7 +1007,7 @@ static void a_lock_is_renewed_through_any_number_of_passwords(void **state)
 }
 
 /* What a login is shown first: what would be used without it, to the byte. */
-static void a_login_sees_what_would_be_used(void **state)
+TEST(a_login_sees_what_would_be_used)
 {
     static const struct {
         const char *url;
@@ -1053,7 +1023,6 @@ static void a_login_sees_what_would_be_used(void **state)
         {"redis://robert-the-long:much-longer-than-that@model", "bob", SEKRET, "bob", SEKRET, 3},
         {"redis://robert-the-long:much-longer-than-that@model", "", "", "", "", 0},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         dlock_config config = {
             .login = log_in, .username = cases[i].username, .password = cases[i].password};
@@ -1077,11 +1046,10 @@ static void a_login_sees_what_would_be_used(void **state)
 }
 
 /* A login may change anything into anything, up to the last byte, and say nobody. */
-static void a_login_says_who_it_is(void **state)
+TEST(a_login_says_who_it_is)
 {
     static char longest[4097];
     const char *const names[] = {"", "bob", longest};
-    (void)state;
     memset(longest, 'x', sizeof longest - 1);
     for (size_t i = 0; i < 9; i++) {
         static const dlock_config config = {.login = log_in};
@@ -1112,12 +1080,11 @@ static void overflow(char *username, char *password, size_t size, void *user)
     memset(password, 'p', size);
 }
 
-static void a_login_that_leaves_no_end_does_no_harm(void **state)
+TEST(a_login_that_leaves_no_end_does_no_harm)
 {
     static const dlock_config config = {.login = overflow};
     static char names[2][4097];
     struct crowd *crowd = begin_witnessed("redis://model", &config);
-    (void)state;
     memset(names[0], 'u', sizeof names[0] - 1);
     memset(names[1], 'p', sizeof names[1] - 1);
     crowd->world->user = names[0];
@@ -1154,14 +1121,13 @@ static void look_and_free(void *memory, void *user)
 }
 
 /* Neither the one in use nor those before it, also where the server had refused them. */
-static void every_password_that_was_used_is_wiped(void **state)
+TEST(every_password_that_was_used_is_wiped)
 {
     static const dlock_config config = {
         .login = log_in, .alloc = take_memory, .free = look_and_free};
     struct crowd *crowd = begin_witnessed(WITH_PASSWORD, &config);
     struct world *world = crowd->world;
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
-    (void)state;
     spilled = 0;
     witness.username = SEKRET "-name";
     witness.password = SEKRET "-wrong-and-long";
@@ -1178,42 +1144,6 @@ static void every_password_that_was_used_is_wiped(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lease_is_renewed_at_each_third_of_it),
-        cmocka_unit_test(without_auto_renew_nothing_is_renewed),
-        cmocka_unit_test(many_leases_are_renewed_together),
-        cmocka_unit_test(a_script_that_is_gone_is_brought_before_the_others_ask_for_it),
-        cmocka_unit_test(whatever_befalls_a_renewal_it_is_tried_again),
-        cmocka_unit_test(a_short_lease_is_tried_again_before_it_ends),
-        cmocka_unit_test(scripts_and_connections_that_are_gone_are_no_matter),
-        cmocka_unit_test(a_server_that_says_later_is_asked_at_a_pace),
-        cmocka_unit_test(a_server_that_stops_costs_the_lock_when_validity_ends),
-        cmocka_unit_test(what_the_server_does_not_know_any_more_is_lost_at_the_next_renewal),
-        cmocka_unit_test(what_is_taken_away_is_lost_at_once),
-        cmocka_unit_test(what_is_taken_away_during_an_extend_is_lost),
-        cmocka_unit_test(what_ended_while_the_loop_was_blocked_is_lost_and_not_renewed),
-        cmocka_unit_test(an_answer_that_is_read_after_the_end_renews_nothing),
-        cmocka_unit_test(an_answer_that_nobody_has_read_yet_is_not_overdue),
-        cmocka_unit_test(a_release_that_is_not_begun_leaves_the_renewal_alone),
-        cmocka_unit_test(what_is_overdue_is_told_in_the_order_in_which_it_was_due),
-        cmocka_unit_test(after_max_hold_ms_no_renewal_is_tried_again),
-        cmocka_unit_test(after_max_hold_ms_it_is_not_renewed_and_others_get_in),
-        cmocka_unit_test(what_is_given_back_during_a_renewal_is_not_renewed_again),
-        cmocka_unit_test(an_extend_keeps_a_lease_that_is_longer_than_the_client_knows),
-        cmocka_unit_test(a_user_may_extend_meanwhile),
-        cmocka_unit_test(a_renewal_does_not_answer_an_extend),
-        cmocka_unit_test(a_degraded_lock_is_renewed_without_a_byte),
-        cmocka_unit_test(on_lost_may_call_whatever_it_likes),
-        cmocka_unit_test(a_lost_lock_says_why_it_was_not_renewed),
-        cmocka_unit_test(a_lost_lock_does_not_blame_what_was_mended),
-        cmocka_unit_test(a_lost_lock_says_why_an_extend_had_failed),
-        cmocka_unit_test(whatever_ends_a_connection_is_said),
-        cmocka_unit_test(a_lock_is_renewed_through_any_number_of_passwords),
-        cmocka_unit_test(a_login_sees_what_would_be_used),
-        cmocka_unit_test(a_login_says_who_it_is),
-        cmocka_unit_test(a_login_that_leaves_no_end_does_no_harm),
-        cmocka_unit_test(every_password_that_was_used_is_wiped),
-    };
     watchdog(300);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

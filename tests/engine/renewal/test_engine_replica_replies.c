@@ -48,9 +48,8 @@ static void master_returns(void)
         assert_says(dlock_why(lock), "replica"); \
     } while (0)
 
-static void a_renewed_lock_outlasts_an_empty_replica(void **state)
+TEST(a_renewed_lock_outlasts_an_empty_replica)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(kinds); i++) {
         struct call *call =
             holder_of(OPTIONS(.expiry_ms = LEASE, .auto_renew = true, .holders = kinds[i]));
@@ -65,9 +64,8 @@ static void a_renewed_lock_outlasts_an_empty_replica(void **state)
     }
 }
 
-static void a_replica_that_stays_ends_the_lock_with_its_validity(void **state)
+TEST(a_replica_that_stays_ends_the_lock_with_its_validity)
 {
-    (void)state;
     struct call *call = holder_of(RENEWED);
     replica_appears();
     run(dlock_remaining_ms(&call->lock) - 1);
@@ -80,9 +78,8 @@ static void a_replica_that_stays_ends_the_lock_with_its_validity(void **state)
     scene_end();
 }
 
-static void a_release_that_meets_a_replica_reaches_the_master_later(void **state)
+TEST(a_release_that_meets_a_replica_reaches_the_master_later)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(kinds); i++) {
         struct call *call = holder_of(OPTIONS(.expiry_ms = AGES, .holders = kinds[i]));
         replica_appears();
@@ -96,9 +93,8 @@ static void a_release_that_meets_a_replica_reaches_the_master_later(void **state
     }
 }
 
-static void an_empty_replica_does_not_deny_an_adoption(void **state)
+TEST(an_empty_replica_does_not_deny_an_adoption)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(kinds); i++) {
         const dlock_options options = {.expiry_ms = LEASE, .holders = kinds[i]};
         struct call *call = holder_of(&options);
@@ -116,9 +112,8 @@ static void an_empty_replica_does_not_deny_an_adoption(void **state)
     }
 }
 
-static void a_job_does_not_lose_its_lock_to_an_empty_replica(void **state)
+TEST(a_job_does_not_lose_its_lock_to_an_empty_replica)
 {
-    (void)state;
     dlock_lock *lock = &holder_of(ONCE)->lock;
     replica_appears();
     assert_meets_replica(dlock_once_begin(lock, "v1", LEASE) >= 0, lock);
@@ -128,9 +123,8 @@ static void a_job_does_not_lose_its_lock_to_an_empty_replica(void **state)
     scene_end();
 }
 
-static void a_lock_without_scripts_outlasts_an_empty_replica(void **state)
+TEST(a_lock_without_scripts_outlasts_an_empty_replica)
 {
-    (void)state;
     crowd_begin(0, LATENCY);
     the_world.address_count = 1;
     struct model_switches *switches = world_switches(&the_world);
@@ -149,13 +143,5 @@ static void a_lock_without_scripts_outlasts_an_empty_replica(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_renewed_lock_outlasts_an_empty_replica),
-        cmocka_unit_test(a_replica_that_stays_ends_the_lock_with_its_validity),
-        cmocka_unit_test(a_release_that_meets_a_replica_reaches_the_master_later),
-        cmocka_unit_test(an_empty_replica_does_not_deny_an_adoption),
-        cmocka_unit_test(a_job_does_not_lose_its_lock_to_an_empty_replica),
-        cmocka_unit_test(a_lock_without_scripts_outlasts_an_empty_replica),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -107,34 +107,29 @@ static void restarts_are_noticed(const struct setup *setup)
     }
 }
 
-static void a_restart_of_one_server_is_noticed(void **state)
+TEST(a_restart_of_one_server_is_noticed)
 {
-    (void)state;
     restarts_are_noticed(&single);
 }
 
-static void a_restart_of_the_sentinels_master_is_noticed(void **state)
+TEST(a_restart_of_the_sentinels_master_is_noticed)
 {
-    (void)state;
     restarts_are_noticed(&sentinels);
 }
 
-static void a_restart_in_a_cluster_is_noticed(void **state)
+TEST(a_restart_in_a_cluster_is_noticed)
 {
-    (void)state;
     restarts_are_noticed(&masters);
 }
 
-static void a_restart_of_a_majority_is_noticed(void **state)
+TEST(a_restart_of_a_majority_is_noticed)
 {
-    (void)state;
     restarts_are_noticed(&quorum);
 }
 
 /* The first server misses a renewal, so the second one's reply shortens the validity. */
-static void a_majority_that_restarts_in_turn_is_noticed(void **state)
+TEST(a_majority_that_restarts_in_turn_is_noticed)
 {
-    (void)state;
     struct call *holder = holder_on(&quorum, true);
     strike("k..");
     run(5 * SECOND);
@@ -146,9 +141,8 @@ static void a_majority_that_restarts_in_turn_is_noticed(void **state)
     servers_end();
 }
 
-static void a_restart_that_keeps_the_data_costs_one_renewal(void **state)
+TEST(a_restart_that_keeps_the_data_costs_one_renewal)
 {
-    (void)state;
     struct call *holder = holder_on(&single, true);
     several_kill(0);
     run(3 * SECOND);
@@ -164,9 +158,8 @@ static void a_restart_that_keeps_the_data_costs_one_renewal(void **state)
     servers_end();
 }
 
-static void an_extend_that_fails_does_not_hide_a_restart(void **state)
+TEST(an_extend_that_fails_does_not_hide_a_restart)
 {
-    (void)state;
     for (int64_t delay = 0; delay <= SECOND; delay += SECOND) {
         struct call *holder = holder_on(&single, true);
         strike("k");
@@ -180,9 +173,8 @@ static void an_extend_that_fails_does_not_hide_a_restart(void **state)
     }
 }
 
-static void a_second_restart_is_noticed_after_the_pause(void **state)
+TEST(a_second_restart_is_noticed_after_the_pause)
 {
-    (void)state;
     struct call *holder = holder_on(&single, true);
     several_cut(0, ANY_SIDE);
     run(SECOND / 2);
@@ -193,9 +185,8 @@ static void a_second_restart_is_noticed_after_the_pause(void **state)
 }
 
 /* The scripted world has no threads, so this test waits as the renewal thread does. */
-static void the_renewal_thread_polls_a_connection_that_calls_have_left(void **state)
+TEST(the_renewal_thread_polls_a_connection_that_calls_have_left)
 {
-    (void)state;
     dlock_factory *factory = holder_on(&single, true)->factory;
     works_again(factory, "b");
     int64_t left_at = the_world.now;
@@ -210,9 +201,8 @@ static void the_renewal_thread_polls_a_connection_that_calls_have_left(void **st
 
 /* ------------------------------------------------------------------------------------- no storm */
 
-static void only_the_renewed_locks_of_that_server_are_renewed(void **state)
+TEST(only_the_renewed_locks_of_that_server_are_renewed)
 {
-    (void)state;
     holder_on(&masters, true);
     crowd_take(&the_crowd, 0, "b", LONG);
     crowd_take(&the_crowd, 0, "{k}plain", ONCE);
@@ -226,9 +216,8 @@ static void only_the_renewed_locks_of_that_server_are_renewed(void **state)
 }
 
 /* Redis with `timeout 1` closes no connection that has subscribed. */
-static void an_idle_timeout_costs_little_and_hides_no_restart(void **state)
+TEST(an_idle_timeout_costs_little_and_hides_no_restart)
 {
-    (void)state;
     struct call *holder = holder_on(&single, true);
     int connects = the_world.connects;
     keep_cutting(ON_COMMANDS, SECOND, 100 * SECOND);
@@ -240,9 +229,8 @@ static void an_idle_timeout_costs_little_and_hides_no_restart(void **state)
     servers_end();
 }
 
-static void a_pause_never_postpones_a_regular_renewal(void **state)
+TEST(a_pause_never_postpones_a_regular_renewal)
 {
-    (void)state;
     single_build();
     struct call *holder = holder_in(0, RENEWED);
     keep_cutting(ON_COMMANDS, SECOND, MINUTE);
@@ -250,9 +238,8 @@ static void a_pause_never_postpones_a_regular_renewal(void **state)
     servers_end();
 }
 
-static void connections_that_keep_ending_cost_a_renewal_per_second(void **state)
+TEST(connections_that_keep_ending_cost_a_renewal_per_second)
 {
-    (void)state;
     for (int has_inbox = 0; has_inbox < 2; has_inbox++) {
         struct call *holder = holder_on(&single, has_inbox);
         int connects = the_world.connects;
@@ -266,9 +253,8 @@ static void connections_that_keep_ending_cost_a_renewal_per_second(void **state)
     }
 }
 
-static void a_server_that_hangs_up_at_once_gets_few_connections(void **state)
+TEST(a_server_that_hangs_up_at_once_gets_few_connections)
 {
-    (void)state;
     struct call *holder = holder_on(&single, true);
     int connects = the_world.connects;
     several_fault(0, FAULT_CLOSE_BEFORE, ANY_COMMAND)->times = 0;
@@ -288,11 +274,10 @@ static void ignore_answer(dlock_lock *lock, bool answer, void *user)
     (void)user;
 }
 
-static void many_locks_are_renewed_once_and_hold_up_no_call(void **state)
+TEST(many_locks_are_renewed_once_and_hold_up_no_call)
 {
     static dlock_lock locks[MANY];
     const dlock_options options = {.expiry_ms = HOUR, .auto_renew = true, .no_fence = true};
-    (void)state;
     dlock_factory *factory = holder_on(&single, false)->factory;
     for (int i = 1; i < MANY; i++) {
         char key[16];
@@ -324,22 +309,5 @@ static void many_locks_are_renewed_once_and_hold_up_no_call(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_restart_of_one_server_is_noticed),
-        cmocka_unit_test(a_restart_of_the_sentinels_master_is_noticed),
-        cmocka_unit_test(a_restart_in_a_cluster_is_noticed),
-        cmocka_unit_test(a_restart_of_a_majority_is_noticed),
-        cmocka_unit_test(a_majority_that_restarts_in_turn_is_noticed),
-        cmocka_unit_test(a_restart_that_keeps_the_data_costs_one_renewal),
-        cmocka_unit_test(an_extend_that_fails_does_not_hide_a_restart),
-        cmocka_unit_test(a_second_restart_is_noticed_after_the_pause),
-        cmocka_unit_test(the_renewal_thread_polls_a_connection_that_calls_have_left),
-        cmocka_unit_test(only_the_renewed_locks_of_that_server_are_renewed),
-        cmocka_unit_test(an_idle_timeout_costs_little_and_hides_no_restart),
-        cmocka_unit_test(a_pause_never_postpones_a_regular_renewal),
-        cmocka_unit_test(connections_that_keep_ending_cost_a_renewal_per_second),
-        cmocka_unit_test(a_server_that_hangs_up_at_once_gets_few_connections),
-        cmocka_unit_test(many_locks_are_renewed_once_and_hold_up_no_call),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

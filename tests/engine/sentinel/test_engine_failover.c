@@ -25,12 +25,11 @@ static struct call *hold_and_fail_over(const dlock_options *options, int64_t aft
     return call;
 }
 
-static void after_max_hold_ms_a_lock_is_checked_and_not_lengthened(void **state)
+TEST(after_max_hold_ms_a_lock_is_checked_and_not_lengthened)
 {
     static const dlock_options options = {
         .expiry_ms = LEASE, .auto_renew = true, .max_hold_ms = 1000};
     struct call *call = hold_and_fail_over(&options, 5000);
-    (void)state;
     assert_int_equal(seen_count(EXTEND), 1);
     assert_in_range(dlock_remaining_ms(&call->lock), VALID - 5000 - 2 * SETTLE, VALID - 5000);
     run(5000);
@@ -38,13 +37,12 @@ static void after_max_hold_ms_a_lock_is_checked_and_not_lengthened(void **state)
     scene_end();
 }
 
-static void a_refusal_after_a_failover_leaves_the_rightful_holder_alone(void **state)
+TEST(a_refusal_after_a_failover_leaves_the_rightful_holder_alone)
 {
     static const dlock_options once = {.expiry_ms = LEASE};
     struct call *holder = hold_and_fail_over(&once, SETTLE);
     struct call *second = start(&once);
     dlock_stats stats;
-    (void)state;
     run(1000);
     assert_no(second->answer, &second->lock, DLOCK_BUSY);
     assert_int_equal(seen_count(DLOCKI_COMMAND_INSPECT), 1);
@@ -62,11 +60,10 @@ static void make_replica(struct fake_address *address)
     model_load_script(address->model, SCRIPT_TEXT(EXTEND), strlen(SCRIPT_TEXT(EXTEND)));
 }
 
-static void replicas_are_recognised_again_after_a_connection_ended_on_info(void **state)
+TEST(replicas_are_recognised_again_after_a_connection_ended_on_info)
 {
     struct world *world = crowd_begin(1, LATENCY)->world;
     dlock_factory *factory = the_crowd.factories[0];
-    (void)state;
     world->address_count = 3;
     make_replica(&world->addresses[0]);
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_ROLE);
@@ -82,10 +79,5 @@ static void replicas_are_recognised_again_after_a_connection_ended_on_info(void 
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(after_max_hold_ms_a_lock_is_checked_and_not_lengthened),
-        cmocka_unit_test(a_refusal_after_a_failover_leaves_the_rightful_holder_alone),
-        cmocka_unit_test(replicas_are_recognised_again_after_a_connection_ended_on_info),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -52,19 +52,17 @@ static void assert_warning_is_heard(struct split split)
     crowd_close(crowd);
 }
 
-static void a_warning_in_the_gap_is_not_lost(void **state)
+TEST(a_warning_in_the_gap_is_not_lost)
 {
-    (void)state;
     assert_warning_is_heard(before_address);
     assert_warning_is_heard(before_channels);
     assert_warning_is_heard(before_last_channel);
 }
 
-static void an_announcement_in_the_gap_is_not_lost(void **state)
+TEST(an_announcement_in_the_gap_is_not_lost)
 {
     struct crowd *crowd = begin();
     struct call *call = acquire_until_gap(crowd, before_channels);
-    (void)state;
 
     promote();
     crowd_finish(crowd, call);
@@ -73,10 +71,9 @@ static void an_announcement_in_the_gap_is_not_lost(void **state)
 }
 
 /* Nothing else wakes the program during the gap. */
-static void a_repeat_does_not_wait_for_the_missing_replies(void **state)
+TEST(a_repeat_does_not_wait_for_the_missing_replies)
 {
     struct crowd *crowd = begin_in_use();
-    (void)state;
     leader_fault(FAULT_DELAY, before_address);
 
     warn_with(PLANNED);
@@ -88,10 +85,9 @@ static void a_repeat_does_not_wait_for_the_missing_replies(void **state)
     crowd_close(crowd);
 }
 
-static void no_write_waits_for_a_repeat(void **state)
+TEST(no_write_waits_for_a_repeat)
 {
     struct crowd *crowd = begin();
-    (void)state;
     leader_fault(FAULT_DELAY, before_channels);
 
     assert_in_range(acquire_ms(crowd), 0, GAP_MS - 1);
@@ -100,10 +96,9 @@ static void no_write_waits_for_a_repeat(void **state)
 
 /* The leader has missed one failover when it first replies, and knows of a second one after the
  * gap. Its new epoch arrives long before its new address. */
-static void a_new_epoch_does_not_count_for_the_old_vote(void **state)
+TEST(a_new_epoch_does_not_count_for_the_old_vote)
 {
     struct crowd *crowd = begin();
-    (void)state;
     names(1, 1, 1);
     names(2, 1, 1);
     struct call *call = acquire_until_gap(crowd, before_channels);
@@ -131,25 +126,22 @@ static int questions_with_delay(int64_t delay_ms)
     return questions;
 }
 
-static void parts_that_follow_each_other_at_once_cause_no_repeat(void **state)
+TEST(parts_that_follow_each_other_at_once_cause_no_repeat)
 {
-    (void)state;
     assert_int_equal(questions_with_delay(0), 1);
     assert_int_equal(questions_with_delay(1), 1);
 }
 
-static void a_network_that_splits_everything_causes_two_repeats(void **state)
+TEST(a_network_that_splits_everything_causes_two_repeats)
 {
-    (void)state;
     assert_int_equal(questions_with_delay(2), 3);
     assert_int_equal(questions_with_delay(GAP_MS), 3);
 }
 
 /* The only sentinel's second reply is still incomplete when the master is checked. */
-static void an_incomplete_reply_does_not_replace_the_last_one(void **state)
+TEST(an_incomplete_reply_does_not_replace_the_last_one)
 {
     struct crowd *crowd = begin();
-    (void)state;
     model_switches(sentinel(0)->model)->master_id = "0000000000000000000000000000000000000000";
     sentinel(1)->now_errno = ECONNREFUSED;
     sentinel(2)->now_errno = ECONNREFUSED;
@@ -164,15 +156,5 @@ static void an_incomplete_reply_does_not_replace_the_last_one(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_warning_in_the_gap_is_not_lost),
-        cmocka_unit_test(an_announcement_in_the_gap_is_not_lost),
-        cmocka_unit_test(a_repeat_does_not_wait_for_the_missing_replies),
-        cmocka_unit_test(no_write_waits_for_a_repeat),
-        cmocka_unit_test(a_new_epoch_does_not_count_for_the_old_vote),
-        cmocka_unit_test(parts_that_follow_each_other_at_once_cause_no_repeat),
-        cmocka_unit_test(a_network_that_splits_everything_causes_two_repeats),
-        cmocka_unit_test(an_incomplete_reply_does_not_replace_the_last_one),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

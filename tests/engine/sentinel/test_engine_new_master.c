@@ -45,10 +45,9 @@ static void succeeds_when_the_replica_joins(struct crowd *crowd, struct call *ca
 }
 
 /* Without a fence the acquire is a SET NX, which would find its own key if it were repeated. */
-static void a_grant_is_kept_until_the_replica_confirms_it(void **state)
+TEST(a_grant_is_kept_until_the_replica_confirms_it)
 {
     static const dlock_options kinds[] = {{.no_fence = false}, {.no_fence = true}, {.holders = 2}};
-    (void)state;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         struct crowd *crowd = begin_careful();
         crowd_take(crowd, CAREFUL, "j", &try_once);
@@ -57,11 +56,10 @@ static void a_grant_is_kept_until_the_replica_confirms_it(void **state)
     }
 }
 
-static void an_extend_waits_for_the_replica(void **state)
+TEST(an_extend_waits_for_the_replica)
 {
     struct crowd *crowd = begin_careful();
     struct call *call = crowd_take(crowd, CAREFUL, "k", &try_once);
-    (void)state;
     fail_over(crowd);
 
     call->told = 0;
@@ -69,20 +67,18 @@ static void an_extend_waits_for_the_replica(void **state)
     succeeds_when_the_replica_joins(crowd, call);
 }
 
-static void a_program_that_starts_after_the_promotion_waits_too(void **state)
+TEST(a_program_that_starts_after_the_promotion_waits_too)
 {
     struct crowd *crowd = begin_careful();
-    (void)state;
     fail_over(crowd);
     succeeds_when_the_replica_joins(crowd, crowd_acquire(crowd, CAREFUL, "k", &try_once));
 }
 
 /* Such an extend does not wait for sentinels, but it must wait for the replica. */
-static void a_short_extend_does_not_count_without_the_replica(void **state)
+TEST(a_short_extend_does_not_count_without_the_replica)
 {
     static const dlock_options brief = {.expiry_ms = DLOCKI_HASTY_MS - 1};
     struct crowd *crowd = begin_careful();
-    (void)state;
     fail_over(crowd);
     world_switches(crowd->world)->replicas = 1;
     struct call *call = crowd_take(crowd, CAREFUL, "k", &brief);
@@ -93,12 +89,11 @@ static void a_short_extend_does_not_count_without_the_replica(void **state)
     succeeds_when_the_replica_joins(crowd, call);
 }
 
-static void an_acquire_waits_for_the_release_of_its_leftover(void **state)
+TEST(an_acquire_waits_for_the_release_of_its_leftover)
 {
     struct crowd *crowd = begin();
     struct call *call = crowd_take(crowd, 0, "k", &try_once);
     struct fault *fault = world_fault(crowd->world, FAULT_ANSWER, DLOCKI_COMMAND_RELEASE);
-    (void)state;
     fault->text = "-NOREPLICAS Not enough good replicas to write.\r\n";
     fault->times = 0;
     crowd_release(call);
@@ -107,9 +102,8 @@ static void an_acquire_waits_for_the_release_of_its_leftover(void **state)
     succeeds_when_the_replica_joins(crowd, crowd_acquire(crowd, 0, "k", &try_once));
 }
 
-static void without_a_replica_the_grant_is_released_and_does_not_fail_open(void **state)
+TEST(without_a_replica_the_grant_is_released_and_does_not_fail_open)
 {
-    (void)state;
     for (int wait_ms = 0; wait_ms <= 900; wait_ms += 900) {
         const dlock_options open = {.fail_open = true, .wait_ms = wait_ms};
         struct crowd *crowd = begin_careful();
@@ -129,13 +123,5 @@ static void without_a_replica_the_grant_is_released_and_does_not_fail_open(void 
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_grant_is_kept_until_the_replica_confirms_it),
-        cmocka_unit_test(an_extend_waits_for_the_replica),
-        cmocka_unit_test(a_program_that_starts_after_the_promotion_waits_too),
-        cmocka_unit_test(a_short_extend_does_not_count_without_the_replica),
-        cmocka_unit_test(an_acquire_waits_for_the_release_of_its_leftover),
-        cmocka_unit_test(without_a_replica_the_grant_is_released_and_does_not_fail_open),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -50,9 +50,8 @@ static void reconnect(void)
 static const int32_t all_kinds[] = {0, DLOCK_SHARED, 2};
 
 /* Another client has held the lock in between, perhaps with a higher fence. */
-static void a_holder_whose_ticket_is_served_again_has_lost_the_lock(void **state)
+TEST(a_holder_whose_ticket_is_served_again_has_lost_the_lock)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(all_kinds); i++) {
         struct call *call = served_waiter(all_kinds[i]);
         serve_again();
@@ -65,9 +64,8 @@ static void a_holder_whose_ticket_is_served_again_has_lost_the_lock(void **state
     }
 }
 
-static void a_holder_with_a_job_notices_the_second_grant_too(void **state)
+TEST(a_holder_with_a_job_notices_the_second_grant_too)
 {
-    (void)state;
     struct call *call = served_waiter(0);
     serve_again();
     reconnect();
@@ -76,9 +74,8 @@ static void a_holder_with_a_job_notices_the_second_grant_too(void **state)
     scene_end();
 }
 
-static void a_holder_from_the_queue_keeps_its_lock_on_a_new_connection(void **state)
+TEST(a_holder_from_the_queue_keeps_its_lock_on_a_new_connection)
 {
-    (void)state;
     for (size_t i = 0; i < COUNT(all_kinds); i++) {
         struct call *call = served_waiter(all_kinds[i]);
         reconnect();
@@ -89,9 +86,8 @@ static void a_holder_from_the_queue_keeps_its_lock_on_a_new_connection(void **st
     }
 }
 
-static void an_evicted_fence_is_no_second_grant(void **state)
+TEST(an_evicted_fence_is_no_second_grant)
 {
-    (void)state;
     struct call *call = served_waiter(0);
     world_delete(&the_world, "{k}:fence");
     reconnect();
@@ -101,9 +97,8 @@ static void an_evicted_fence_is_no_second_grant(void **state)
     scene_end();
 }
 
-static void a_release_removes_a_ticket_that_has_come_back(void **state)
+TEST(a_release_removes_a_ticket_that_has_come_back)
 {
-    (void)state;
     for (int waits = 0; waits < 2; waits++) {
         struct call *call = served_waiter(0);
         the_crowd.meddled = true;
@@ -122,9 +117,8 @@ static void a_release_removes_a_ticket_that_has_come_back(void **state)
     }
 }
 
-static void a_release_that_succeeds_spends_nothing_on_the_ticket(void **state)
+TEST(a_release_that_succeeds_spends_nothing_on_the_ticket)
 {
-    (void)state;
     struct call *call = served_waiter(0);
     assert_yes(dlock_release(&call->lock), &call->lock);
     run(SETTLE);
@@ -134,9 +128,8 @@ static void a_release_that_succeeds_spends_nothing_on_the_ticket(void **state)
     scene_end();
 }
 
-static void a_quorum_release_removes_a_ticket_that_has_come_back(void **state)
+TEST(a_quorum_release_removes_a_ticket_that_has_come_back)
 {
-    (void)state;
     quorum_begin("hhh", 1);
     struct call *call = waiting_in(0, PATIENT);
     remember_ticket(on(2));
@@ -149,9 +142,8 @@ static void a_quorum_release_removes_a_ticket_that_has_come_back(void **state)
     quorum_end();
 }
 
-static void a_waiter_that_gives_way_removes_a_ticket_that_has_come_back(void **state)
+TEST(a_waiter_that_gives_way_removes_a_ticket_that_has_come_back)
 {
-    (void)state;
     quorum_begin("hhh", 1);
     waiting_in(0, PATIENT);
     remember_ticket(on(2));
@@ -165,15 +157,5 @@ static void a_waiter_that_gives_way_removes_a_ticket_that_has_come_back(void **s
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_holder_whose_ticket_is_served_again_has_lost_the_lock),
-        cmocka_unit_test(a_holder_with_a_job_notices_the_second_grant_too),
-        cmocka_unit_test(a_holder_from_the_queue_keeps_its_lock_on_a_new_connection),
-        cmocka_unit_test(an_evicted_fence_is_no_second_grant),
-        cmocka_unit_test(a_release_removes_a_ticket_that_has_come_back),
-        cmocka_unit_test(a_release_that_succeeds_spends_nothing_on_the_ticket),
-        cmocka_unit_test(a_quorum_release_removes_a_ticket_that_has_come_back),
-        cmocka_unit_test(a_waiter_that_gives_way_removes_a_ticket_that_has_come_back),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -29,9 +29,8 @@ static void comes_back_with_news(int sentinel)
 /* ------------------------------------------------------------------------------------ addresses */
 
 /* S3 has two addresses, and is frozen. One other voter is no reason to leave a master. */
-static void silent_addresses_do_not_hold_up_two_voters(void **state)
+TEST(silent_addresses_do_not_hold_up_two_voters)
 {
-    (void)state;
     for (int voters = 1; voters <= 2; voters++) {
         sentinels_build(3, "all");
         forbid_epochs();
@@ -51,9 +50,8 @@ static void silent_addresses_do_not_hold_up_two_voters(void **state)
 }
 
 /* The pod of S3 vanishes without closing its connection, and S6 replaces it. S5 is outdated. */
-static void the_vote_of_a_vanished_pod_does_not_count(void **state)
+TEST(the_vote_of_a_vanished_pod_does_not_count)
 {
-    (void)state;
     sentinels_build(4, "all");
     forbid_epochs();
     server_at(S6)->name = NO_NAME;
@@ -69,9 +67,8 @@ static void the_vote_of_a_vanished_pod_does_not_count(void **state)
 }
 
 /* S6 stands for the new address of S3, which has announced one failover and missed the next. */
-static void a_witness_that_has_moved_has_one_vote(void **state)
+TEST(a_witness_that_has_moved_has_one_vote)
 {
-    (void)state;
     sentinels_build(4, "all");
     forbid_epochs();
     for (int i = S3; i <= S6; i++) {
@@ -91,10 +88,9 @@ static void a_witness_that_has_moved_has_one_vote(void **state)
 }
 
 /* All the room is taken, and the old address stays up. */
-static void an_address_that_has_left_the_name_makes_room_for_a_new_one(void **state)
+TEST(an_address_that_has_left_the_name_makes_room_for_a_new_one)
 {
     enum { NEWCOMER = S3 + DLOCKI_PLACES_MAX };
-    (void)state;
     sentinels_build(DLOCKI_PLACES_MAX + 1, "all");
     server_at(NEWCOMER)->name = NO_NAME;
     holder_joins(ONE_NAME);
@@ -108,9 +104,8 @@ static void an_address_that_has_left_the_name_makes_room_for_a_new_one(void **st
 }
 
 /* S5 has joined the name since its last lookup, and alone knows of the failover. */
-static void a_search_looks_for_sentinels_that_the_name_had_lacked(void **state)
+TEST(a_search_looks_for_sentinels_that_the_name_had_lacked)
 {
-    (void)state;
     sentinels_build(3, "all");
     server_at(S5)->name = NO_NAME;
     dns.takes_ms = 50;
@@ -131,9 +126,8 @@ static void a_search_looks_for_sentinels_that_the_name_had_lacked(void **state)
 
 /* S3 and S4 stand for two addresses of one process. It learns of the failover between its two
  * replies, while neither connection is subscribed. */
-static void the_newer_vote_of_one_process_counts(void **state)
+TEST(the_newer_vote_of_one_process_counts)
 {
-    (void)state;
     for (int newer = S3; newer <= S4; newer++) {
         sentinels_build(3, "all");
         world_switches(on(S4))->run_id = world_switches(on(S3))->run_id;
@@ -150,9 +144,8 @@ static void the_newer_vote_of_one_process_counts(void **state)
 /* -------------------------------------------------------------------------------- announcements */
 
 /* S3 announces the failover to MASTER, and misses the one back. S4 announces that, and dies. */
-static void a_later_announcement_ends_an_earlier_one_for_good(void **state)
+TEST(a_later_announcement_ends_an_earlier_one_for_good)
 {
-    (void)state;
     sentinels_build(3, NULL);
     forbid_epochs();
     holder_joins(THREE_NAMES);
@@ -169,9 +162,8 @@ static void a_later_announcement_ends_an_earlier_one_for_good(void **state)
 }
 
 /* Two failovers have led to FOREIGN and on to PROMOTED. S3 knows only of the first. */
-static void a_higher_epoch_does_not_lead_to_a_master_whose_end_was_announced(void **state)
+TEST(a_higher_epoch_does_not_lead_to_a_master_whose_end_was_announced)
 {
-    (void)state;
     sentinels_build(3, NULL);
     holder_joins(THREE_NAMES);
 
@@ -186,9 +178,8 @@ static void a_higher_epoch_does_not_lead_to_a_master_whose_end_was_announced(voi
     pods_end();
 }
 
-static void an_announcement_outlives_the_connection_that_has_brought_it(void **state)
+TEST(an_announcement_outlives_the_connection_that_has_brought_it)
 {
-    (void)state;
     sentinels_build(3, NULL);
     forbid_epochs();
     holder_joins(THREE_NAMES);
@@ -203,9 +194,8 @@ static void an_announcement_outlives_the_connection_that_has_brought_it(void **s
 /* ------------------------------------------------------------------------------------- searches */
 
 /* The master refuses connections, so the pauses between them grow. No announcement arrives. */
-static void sentinels_are_asked_again_after_a_long_backoff(void **state)
+TEST(sentinels_are_asked_again_after_a_long_backoff)
 {
-    (void)state;
     sentinels_build(3, NULL);
     dns_join(THREE_NAMES);
     server_at(MASTER)->now_errno = ECONNREFUSED;
@@ -225,9 +215,8 @@ static void sentinels_are_asked_again_after_a_long_backoff(void **state)
 }
 
 /* The inbox could bring a grant from the old master, while the search waits for more votes. */
-static void an_inbox_is_closed_at_the_first_higher_epoch(void **state)
+TEST(an_inbox_is_closed_at_the_first_higher_epoch)
 {
-    (void)state;
     sentinels_build(3, NULL);
     holder_joins(THREE_NAMES);
     crowd_acquire(&the_crowd, 0, "held", PATIENT);
@@ -246,9 +235,8 @@ static void an_inbox_is_closed_at_the_first_higher_epoch(void **state)
 
 /* ------------------------------------------------------------------------------------- releases */
 
-static void a_release_that_the_old_master_has_refused_is_repeated(void **state)
+TEST(a_release_that_the_old_master_has_refused_is_repeated)
 {
-    (void)state;
     sentinels_build(3, NULL);
     dns_join(THREE_NAMES);
     struct call *holder = holder_in(0, ONCE);
@@ -262,9 +250,8 @@ static void a_release_that_the_old_master_has_refused_is_repeated(void **state)
 }
 
 /* Two failovers lead back to the same address, and no epoch shows that. */
-static void without_epochs_any_new_connection_may_follow_a_failover(void **state)
+TEST(without_epochs_any_new_connection_may_follow_a_failover)
 {
-    (void)state;
     sentinels_build(3, NULL);
     forbid_epochs();
     dns_join(THREE_NAMES);
@@ -280,20 +267,5 @@ static void without_epochs_any_new_connection_may_follow_a_failover(void **state
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(silent_addresses_do_not_hold_up_two_voters),
-        cmocka_unit_test(the_vote_of_a_vanished_pod_does_not_count),
-        cmocka_unit_test(a_witness_that_has_moved_has_one_vote),
-        cmocka_unit_test(an_address_that_has_left_the_name_makes_room_for_a_new_one),
-        cmocka_unit_test(a_search_looks_for_sentinels_that_the_name_had_lacked),
-        cmocka_unit_test(the_newer_vote_of_one_process_counts),
-        cmocka_unit_test(a_later_announcement_ends_an_earlier_one_for_good),
-        cmocka_unit_test(a_higher_epoch_does_not_lead_to_a_master_whose_end_was_announced),
-        cmocka_unit_test(an_announcement_outlives_the_connection_that_has_brought_it),
-        cmocka_unit_test(sentinels_are_asked_again_after_a_long_backoff),
-        cmocka_unit_test(an_inbox_is_closed_at_the_first_higher_epoch),
-        cmocka_unit_test(a_release_that_the_old_master_has_refused_is_repeated),
-        cmocka_unit_test(without_epochs_any_new_connection_may_follow_a_failover),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -14,10 +14,9 @@ static void assert_names_the_pause(const struct call *call, int code)
     assert_non_null(strstr(dlock_why(&call->lock)->text, SAYS_PLANNED));
 }
 
-static void nothing_is_written_until_the_new_master_is_announced(void **state)
+TEST(nothing_is_written_until_the_new_master_is_announced)
 {
     static const char *const flags[] = {PLANNED, "s_down," PLANNED ",force_failover"};
-    (void)state;
     for (int way = 0; way < 4; way++) {
         struct crowd *crowd = begin_in_use();
         struct call *calls[3] = {crowd_take(crowd, 0, "a", &try_once),
@@ -49,10 +48,9 @@ static void nothing_is_written_until_the_new_master_is_announced(void **state)
 }
 
 /* The reply is read after the warning, or a stopped program finds both at once. */
-static void a_grant_in_the_pause_is_confirmed_by_the_new_master(void **state)
+TEST(a_grant_in_the_pause_is_confirmed_by_the_new_master)
 {
     enum { LATE_REPLY, STOPPED, HAND_OFF, WAYS };
-    (void)state;
     for (int way = 0; way < 2 * WAYS; way++) {
         struct crowd *crowd = begin_in_use();
         struct world *world = crowd->world;
@@ -85,12 +83,11 @@ static void a_grant_in_the_pause_is_confirmed_by_the_new_master(void **state)
 }
 
 /* The new master has served the same ticket, after another holder, and its message is lost. */
-static void a_hand_off_by_both_masters_has_the_fence_of_the_new_one(void **state)
+TEST(a_hand_off_by_both_masters_has_the_fence_of_the_new_one)
 {
     struct crowd *crowd = begin_in_use();
     struct world *world = crowd->world;
     dlock_info info;
-    (void)state;
     ghost_hold(world, "k", 60000);
     struct call *call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 3 * SETTLE);
@@ -109,12 +106,11 @@ static void a_hand_off_by_both_masters_has_the_fence_of_the_new_one(void **state
     crowd_close(crowd);
 }
 
-static void an_extend_in_the_pause_is_repeated_on_the_new_master(void **state)
+TEST(an_extend_in_the_pause_is_repeated_on_the_new_master)
 {
     struct crowd *crowd = begin_in_use();
     struct world *world = crowd->world;
     struct call *call = crowd_take(crowd, 0, "k", &try_once);
-    (void)state;
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = SETTLE;
     extend_start(call, 100000);
     warn_with(PLANNED);
@@ -128,14 +124,13 @@ static void an_extend_in_the_pause_is_repeated_on_the_new_master(void **state)
     crowd_close(crowd);
 }
 
-static void an_adoption_in_the_pause_is_repeated(void **state)
+TEST(an_adoption_in_the_pause_is_repeated)
 {
     struct crowd *crowd = begin_in_use();
     struct world *world = crowd->world;
     struct call *call = crowd_take(crowd, 0, "k", &try_once);
     dlock_lock adopted = DLOCK_INIT;
     int64_t began = world->now;
-    (void)state;
     world_fault(world, FAULT_DELAY, ANY_COMMAND)->delay_ms = SETTLE;
     warn_with(PLANNED);
     assert_yes(dlock_adopt(call->factory, &adopted, "k", dlock_owner(&call->lock), &try_once),
@@ -144,10 +139,9 @@ static void an_adoption_in_the_pause_is_repeated(void **state)
     crowd_close(crowd);
 }
 
-static void only_a_planned_failover_of_our_master_is_waited_for(void **state)
+TEST(only_a_planned_failover_of_our_master_is_waited_for)
 {
     enum { CRASH, OVER, OTHER_MASTER, NO_FLAGS, NO_CHANNEL, WAYS };
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         struct crowd *crowd = begin();
         for (int i = 0; i < SENTINELS; i++) {
@@ -172,11 +166,10 @@ static void only_a_planned_failover_of_our_master_is_waited_for(void **state)
     }
 }
 
-static void a_new_program_learns_of_the_failover_from_the_leader(void **state)
+TEST(a_new_program_learns_of_the_failover_from_the_leader)
 {
     static const char *const states[] = {"wait_start", "wait_promotion", "reconf_slaves",
                                          "update_config"};
-    (void)state;
     for (int i = 0; i < 4; i++) {
         struct crowd *crowd = begin();
         leader_reports(PLANNED, states[i]);
@@ -187,9 +180,8 @@ static void a_new_program_learns_of_the_failover_from_the_leader(void **state)
 
 /* The leader knows the master, the second sentinel has missed a failover, and the third is silent.
  * The warning makes us ask the leader again, at any moment of the wait for the third. */
-static void a_warning_does_not_let_an_outdated_sentinel_decide(void **state)
+TEST(a_warning_does_not_let_an_outdated_sentinel_decide)
 {
-    (void)state;
     for (int warned_at = SETTLE; warned_at < 2 * DLOCKI_MINORITY_MS; warned_at += LATENCY) {
         struct crowd *crowd = begin();
         names(0, 1, 1);
@@ -204,11 +196,10 @@ static void a_warning_does_not_let_an_outdated_sentinel_decide(void **state)
     }
 }
 
-static void the_pause_begins_before_the_leader_has_replied(void **state)
+TEST(the_pause_begins_before_the_leader_has_replied)
 {
     static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 100, .fail_open = true};
     struct crowd *crowd = begin_in_use();
-    (void)state;
     world_fault(crowd->world, FAULT_DELAY, DLOCKI_COMMAND_EPOCH)->delay_ms = 500;
     warn_with("s_down,o_down," PLANNED);
     crowd_run(crowd, LATENCY);
@@ -220,10 +211,9 @@ static void the_pause_begins_before_the_leader_has_replied(void **state)
 }
 
 /* The leader is asked again meanwhile. */
-static void a_stuck_failover_costs_one_pause_and_no_renewed_lock(void **state)
+TEST(a_stuck_failover_costs_one_pause_and_no_renewed_lock)
 {
     static const dlock_options renewed = {.expiry_ms = 4000, .auto_renew = true};
-    (void)state;
     for (int64_t at = 0; at < 1500; at += 25) {
         struct crowd *crowd = begin_in_use();
         struct call *call = crowd_take(crowd, 0, "k", &renewed);
@@ -244,9 +234,8 @@ static void a_stuck_failover_costs_one_pause_and_no_renewed_lock(void **state)
 }
 
 /* One of these calls ends just after the pause, before the new master can reply. */
-static void a_call_that_cannot_wait_says_why_and_does_not_fail_open(void **state)
+TEST(a_call_that_cannot_wait_says_why_and_does_not_fail_open)
 {
-    (void)state;
     for (int64_t wait_ms = 300; wait_ms < ANNOUNCED_AFTER + 3 * LATENCY; wait_ms += 151) {
         const dlock_options brief = {.expiry_ms = 10000, .wait_ms = wait_ms, .fail_open = true};
         struct crowd *crowd = begin_in_use();
@@ -261,11 +250,10 @@ static void a_call_that_cannot_wait_says_why_and_does_not_fail_open(void **state
     }
 }
 
-static void a_waiter_that_was_refused_times_out_and_names_the_pause(void **state)
+TEST(a_waiter_that_was_refused_times_out_and_names_the_pause)
 {
     static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 1000};
     struct crowd *crowd = begin_in_use();
-    (void)state;
     ghost_hold(crowd->world, "k", 1500);
     struct call *call = crowd_acquire(crowd, 0, "k", &brief);
     crowd_run(crowd, 500);
@@ -276,10 +264,9 @@ static void a_waiter_that_was_refused_times_out_and_names_the_pause(void **state
 }
 
 /* An operator forces a failover of a dead master, or the master dies long after one. */
-static void fail_open_applies_if_the_master_has_failed(void **state)
+TEST(fail_open_applies_if_the_master_has_failed)
 {
     static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 600, .fail_open = true};
-    (void)state;
     for (int later = 0; later < 2; later++) {
         struct crowd *crowd = begin_in_use();
         warn_with(PLANNED);
@@ -295,12 +282,11 @@ static void fail_open_applies_if_the_master_has_failed(void **state)
     }
 }
 
-static void short_time_outs_name_the_pause_and_a_close_outlasts_it(void **state)
+TEST(short_time_outs_name_the_pause_and_a_close_outlasts_it)
 {
     static const dlock_config quick = {.connect_timeout_ms = 100, .command_timeout_ms = 100};
     struct crowd *crowd = begin_in_use();
     struct world *world = crowd->world;
-    (void)state;
     crowd_join(crowd, &fake_kernel, &quick);
     struct call *call = crowd_take(crowd, 1, "k", &try_once);
     warn_with(PLANNED);
@@ -319,11 +305,10 @@ static void warn_again(struct world *world)
     world_at(world, 1000, warn_again);
 }
 
-static void a_close_waits_for_only_one_pause(void **state)
+TEST(a_close_waits_for_only_one_pause)
 {
     struct crowd *crowd = begin_in_use();
     struct world *world = crowd->world;
-    (void)state;
     crowd_take(crowd, 0, "k", &waits);
     warn_again(world);
     crowd_run(crowd, SETTLE);
@@ -332,12 +317,11 @@ static void a_close_waits_for_only_one_pause(void **state)
     assert_int_equal(world->now - began, DLOCKI_PLANNED_MS + DLOCK_DEFAULT_COMMAND_TIMEOUT_MS);
 }
 
-static void locks_can_be_inspected_in_the_pause(void **state)
+TEST(locks_can_be_inspected_in_the_pause)
 {
     struct crowd *crowd = begin_in_use();
     struct call *call = crowd_take(crowd, 0, "k", &try_once);
     dlock_info info;
-    (void)state;
     warn_with(PLANNED);
     crowd_run(crowd, SETTLE);
     crowd_release(call);
@@ -349,10 +333,9 @@ static void locks_can_be_inspected_in_the_pause(void **state)
 }
 
 /* An idle program reads both messages at once, and their sentinel has been stopped since. */
-static void an_announcement_ends_the_pause_without_the_leader(void **state)
+TEST(an_announcement_ends_the_pause_without_the_leader)
 {
     struct crowd *crowd = begin_in_use();
-    (void)state;
     warn_with(PLANNED);
     promote();
     names(1, 1, 1);
@@ -365,10 +348,9 @@ static void an_announcement_ends_the_pause_without_the_leader(void **state)
 }
 
 /* The old master has accepted the connection, and has not replied to its greeting yet. */
-static void leaving_the_old_master_fails_no_call(void **state)
+TEST(leaving_the_old_master_fails_no_call)
 {
     struct crowd *crowd = begin();
-    (void)state;
     world_fault(crowd->world, FAULT_DELAY, REQUEST_INFO_SERVER)->delay_ms = 500;
     struct call *call = crowd_acquire(crowd, 0, "k", &try_once);
     crowd_run(crowd, 2 * SETTLE);
@@ -379,10 +361,9 @@ static void leaving_the_old_master_fails_no_call(void **state)
 }
 
 /* One poll reports both the announcement and that the old master has refused the connection. */
-static void a_connection_that_an_announcement_has_closed_is_not_read(void **state)
+TEST(a_connection_that_an_announcement_has_closed_is_not_read)
 {
     struct crowd *crowd = begin();
-    (void)state;
     crowd->world->addresses[0].delay_ms = 100;
     crowd->world->addresses[0].later_errno = ECONNREFUSED;
     struct call *call = crowd_acquire(crowd, 0, "k", &try_once);
@@ -395,12 +376,11 @@ static void a_connection_that_an_announcement_has_closed_is_not_read(void **stat
 }
 
 /* This lease would end in the wait for that sentinel. */
-static void a_sentinel_that_dies_holds_up_no_renewal(void **state)
+TEST(a_sentinel_that_dies_holds_up_no_renewal)
 {
     static const dlock_options renewed = {.expiry_ms = 100, .auto_renew = true};
     struct crowd *crowd = begin_in_use();
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
-    (void)state;
     crowd_run(crowd, 2000);
     sentinel(0)->delay_ms = DLOCKI_NEVER;
     world_cut(crowd->world, ON_SENTINEL, NULL);
@@ -409,12 +389,11 @@ static void a_sentinel_that_dies_holds_up_no_renewal(void **state)
     crowd_close(crowd);
 }
 
-static void a_sentinel_that_was_down_is_listened_to_again(void **state)
+TEST(a_sentinel_that_was_down_is_listened_to_again)
 {
     static const dlock_options renewed = {.expiry_ms = 60000, .auto_renew = true};
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
-    (void)state;
     sentinel(0)->now_errno = ECONNREFUSED;
     crowd_take(crowd, 0, "k", &renewed);
     int connects = world->connects;
@@ -429,10 +408,9 @@ static void a_sentinel_that_was_down_is_listened_to_again(void **state)
 }
 
 /* The sentinels were restarted, or the leader was down, when the program made its last call. */
-static void an_idle_program_asks_the_sentinels_that_it_has_not_heard(void **state)
+TEST(an_idle_program_asks_the_sentinels_that_it_has_not_heard)
 {
     enum { IN_PAUSE, AFTER_PAUSE, LEADER_WAS_DOWN, WAYS };
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         struct crowd *crowd = begin();
         struct world *world = crowd->world;
@@ -464,9 +442,8 @@ static void an_idle_program_asks_the_sentinels_that_it_has_not_heard(void **stat
     }
 }
 
-static void a_sentinel_that_stays_away_delays_only_one_call(void **state)
+TEST(a_sentinel_that_stays_away_delays_only_one_call)
 {
-    (void)state;
     for (int silent = 0; silent < 2; silent++) {
         struct crowd *crowd = begin_in_use();
         sentinel(0)->now_errno = silent ? 0 : ECONNREFUSED;
@@ -482,11 +459,10 @@ static void a_sentinel_that_stays_away_delays_only_one_call(void **state)
 }
 
 /* With min-replicas-to-write, the new master rejects writes until a replica has joined it. */
-static void the_pause_goes_on_while_the_new_master_has_no_replica(void **state)
+TEST(the_pause_goes_on_while_the_new_master_has_no_replica)
 {
     enum { JOINS, NEVER_JOINS, CRASH, WAYS };
     static const dlock_options open = {.expiry_ms = 10000, .fail_open = true};
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         struct crowd *crowd = begin_in_use();
         struct world *world = crowd->world;
@@ -508,31 +484,5 @@ static void the_pause_goes_on_while_the_new_master_has_no_replica(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_written_until_the_new_master_is_announced),
-        cmocka_unit_test(a_grant_in_the_pause_is_confirmed_by_the_new_master),
-        cmocka_unit_test(a_hand_off_by_both_masters_has_the_fence_of_the_new_one),
-        cmocka_unit_test(an_extend_in_the_pause_is_repeated_on_the_new_master),
-        cmocka_unit_test(an_adoption_in_the_pause_is_repeated),
-        cmocka_unit_test(only_a_planned_failover_of_our_master_is_waited_for),
-        cmocka_unit_test(a_new_program_learns_of_the_failover_from_the_leader),
-        cmocka_unit_test(a_warning_does_not_let_an_outdated_sentinel_decide),
-        cmocka_unit_test(the_pause_begins_before_the_leader_has_replied),
-        cmocka_unit_test(a_stuck_failover_costs_one_pause_and_no_renewed_lock),
-        cmocka_unit_test(a_call_that_cannot_wait_says_why_and_does_not_fail_open),
-        cmocka_unit_test(a_waiter_that_was_refused_times_out_and_names_the_pause),
-        cmocka_unit_test(fail_open_applies_if_the_master_has_failed),
-        cmocka_unit_test(short_time_outs_name_the_pause_and_a_close_outlasts_it),
-        cmocka_unit_test(a_close_waits_for_only_one_pause),
-        cmocka_unit_test(locks_can_be_inspected_in_the_pause),
-        cmocka_unit_test(an_announcement_ends_the_pause_without_the_leader),
-        cmocka_unit_test(leaving_the_old_master_fails_no_call),
-        cmocka_unit_test(a_connection_that_an_announcement_has_closed_is_not_read),
-        cmocka_unit_test(a_sentinel_that_dies_holds_up_no_renewal),
-        cmocka_unit_test(a_sentinel_that_was_down_is_listened_to_again),
-        cmocka_unit_test(an_idle_program_asks_the_sentinels_that_it_has_not_heard),
-        cmocka_unit_test(a_sentinel_that_stays_away_delays_only_one_call),
-        cmocka_unit_test(the_pause_goes_on_while_the_new_master_has_no_replica),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -15,11 +15,10 @@ static void ration(struct crowd *crowd)
 }
 
 /* The server is looked for at once, and waited for until it may be connected to. */
-static void who_asks_while_connections_are_rationed_is_served(void **state)
+TEST(who_asks_while_connections_are_rationed_is_served)
 {
     struct crowd *crowd = begin();
     struct call *call;
-    (void)state;
     ration(crowd);
     call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 1000);
@@ -32,9 +31,8 @@ static void who_asks_while_connections_are_rationed_is_served(void **state)
 
 /* A program gives up, and does nothing for a while. What the sentinels made of its questions
  * meanwhile is no answer to the next one. */
-static void what_ended_while_nobody_looked_does_not_count(void **state)
+TEST(what_ended_while_nobody_looked_does_not_count)
 {
-    (void)state;
     for (int64_t at = 0; at < 30; at++) {
         struct crowd *crowd = begin();
         struct call *call;
@@ -66,7 +64,7 @@ static void what_ended_while_nobody_looked_does_not_count(void **state)
 }
 
 /* Each sentinel is asked once. */
-static void what_is_no_address_is_not_believed(void **state)
+TEST(what_is_no_address_is_not_believed)
 {
     static const char *const answers[] = {
         "*2\r\n$0\r\n\r\n$4\r\n6379\r\n",
@@ -79,7 +77,6 @@ static void what_is_no_address_is_not_believed(void **state)
         "-ERR unknown command `SENTINEL`\r\n",
         "*-1\r\n",
     };
-    (void)state;
     for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
         struct crowd *crowd = begin();
         struct call *call;
@@ -96,11 +93,10 @@ static void what_is_no_address_is_not_believed(void **state)
 }
 
 /* As hosts have them in Kubernetes. */
-static void a_master_may_have_the_longest_name(void **state)
+TEST(a_master_may_have_the_longest_name)
 {
     struct crowd *crowd = begin();
     char name[DLOCKI_HOST_MAX + 1] = "";
-    (void)state;
     memset(name, 'h', DLOCKI_HOST_MAX);
     crowd->world->addresses[0].name = name;
     for (int i = 0; i < SENTINELS; i++) {
@@ -111,9 +107,8 @@ static void a_master_may_have_the_longest_name(void **state)
     crowd_close(crowd);
 }
 
-static void a_sentinel_that_does_not_help_is_left_for_the_next(void **state)
+TEST(a_sentinel_that_does_not_help_is_left_for_the_next)
 {
-    (void)state;
     for (int way = 0; way < 3; way++) {
         struct crowd *crowd = begin();
         struct world *world = crowd->world;
@@ -129,12 +124,11 @@ static void a_sentinel_that_does_not_help_is_left_for_the_next(void **state)
     }
 }
 
-static void a_sentinel_that_says_what_it_was_not_asked_is_left(void **state)
+TEST(a_sentinel_that_says_what_it_was_not_asked_is_left)
 {
     struct crowd *crowd = begin();
     struct call *call;
     int connects;
-    (void)state;
     ghost_hold(crowd->world, "k", 1000000);
     call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 500);
@@ -151,13 +145,12 @@ static void a_sentinel_that_says_what_it_was_not_asked_is_left(void **state)
 }
 
 /* Whoever waits for the kernel has to be woken then, for he looks at the old one. */
-static void a_wait_is_old_when_a_connection_is_another_one(void **state)
+TEST(a_wait_is_old_when_a_connection_is_another_one)
 {
     struct crowd *crowd = begin();
     dlock_factory *factory = crowd->factories[0];
     dlocki_link *const *links = factory->node.links;
     dlocki_plan plan = {.skips_commands = false};
-    (void)state;
     crowd_release(crowd_take(crowd, 0, "k", &try_once));
     crowd_run(crowd, 2 * LATENCY);
     assert_int_equal(factory->node.link_count, 2 + DLOCKI_PLACES_MAX);
@@ -175,7 +168,7 @@ static void a_wait_is_old_when_a_connection_is_another_one(void **state)
 
 /* ------------------------------------------------------------------------------------ failovers */
 
-static void news_of_our_master_are_followed_and_no_others(void **state)
+TEST(news_of_our_master_are_followed_and_no_others)
 {
     static const struct {
         const char *channel;
@@ -191,7 +184,6 @@ static void news_of_our_master_are_followed_and_no_others(void **state)
         {"+switch-master", NULL, true},   /* longer than what is kept of it */
     };
     char longer[DLOCKI_PART_MAX + 1] = "";
-    (void)state;
     memset(longer, 'x', DLOCKI_PART_MAX);
     for (size_t i = 0; i < sizeof cases / sizeof *cases * 2; i++) {
         struct crowd *crowd = begin();
@@ -226,12 +218,11 @@ static void announce(struct world *world)
 }
 
 /* A sentinel is asked again, and leads to the next one. */
-static void a_master_that_says_it_is_none_is_left(void **state)
+TEST(a_master_that_says_it_is_none_is_left)
 {
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
     struct call *call;
-    (void)state;
     crowd_release(crowd_take(crowd, 0, "j", &try_once));
     crowd_run(crowd, 2 * LATENCY);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_SEEK), SENTINELS);
@@ -249,12 +240,11 @@ static void a_master_that_says_it_is_none_is_left(void **state)
 }
 
 /* Nobody tells of it: the next sentinel that is asked does. */
-static void a_failover_that_was_missed_is_noticed(void **state)
+TEST(a_failover_that_was_missed_is_noticed)
 {
     struct crowd *crowd = begin();
     struct call *call;
     int connects;
-    (void)state;
     ghost_hold(crowd->world, "k", 1000000);
     call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, 1000);
@@ -273,11 +263,10 @@ static void a_failover_that_was_missed_is_noticed(void **state)
 }
 
 /* The old master does not even answer. */
-static void who_is_connecting_to_the_old_master_turns_to_the_new_one(void **state)
+TEST(who_is_connecting_to_the_old_master_turns_to_the_new_one)
 {
     struct crowd *crowd = begin();
     struct call *call;
-    (void)state;
     crowd->world->addresses[0].delay_ms = DLOCKI_NEVER;
     call = crowd_acquire(crowd, 0, "k", &try_once);
     crowd_run(crowd, 10 * LATENCY);
@@ -291,14 +280,13 @@ static void who_is_connecting_to_the_old_master_turns_to_the_new_one(void **stat
 }
 
 /* The master has failed, so a lower epoch may win that search, also without all votes. */
-static void a_connection_that_timed_out_between_two_calls_leads_to_a_search(void **state)
+TEST(a_connection_that_timed_out_between_two_calls_leads_to_a_search)
 {
     static const dlock_options brief = {.wait_ms = 10 * LATENCY};
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
     dlock_factory *factory = crowd->factories[0];
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
 
     for (int i = 0; i < SENTINELS; i++) {
         names(i, 0, 2);
@@ -323,12 +311,11 @@ static void a_connection_that_timed_out_between_two_calls_leads_to_a_search(void
 
 /* The program gives up while it connects, and is idle during a failover. The old master would now
  * reply sooner than the sentinels. */
-static void a_connection_that_timed_out_unnoticed_leads_to_a_search(void **state)
+TEST(a_connection_that_timed_out_unnoticed_leads_to_a_search)
 {
     static const dlock_options brief = {.wait_ms = 20 * LATENCY};
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
-    (void)state;
     world->addresses[0].delay_ms = DLOCKI_NEVER;
     crowd_finish(crowd, crowd_acquire(crowd, 0, "k", &brief));
     const int connects = world->addresses[0].connects;
@@ -373,21 +360,19 @@ static void resume_search(int64_t idle_ms, bool processes_first)
     crowd_close(crowd);
 }
 
-static void a_search_that_lay_idle_with_a_debt_begins_again(void **state)
+TEST(a_search_that_lay_idle_with_a_debt_begins_again)
 {
-    (void)state;
     resume_search(5000, false);
     resume_search(1500, false);
     resume_search(5000, true);
 }
 
 /* Two failovers lead back to the same address, and forget a release. Only the epoch shows that. */
-static void a_failover_back_to_the_same_address_is_noticed(void **state)
+TEST(a_failover_back_to_the_same_address_is_noticed)
 {
     struct crowd *crowd = begin();
     struct call *call = crowd_take(crowd, 0, "k", &waits);
     char owner[DLOCKI_OWNER_LENGTH + 1];
-    (void)state;
     memcpy(owner, dlock_owner(&call->lock), sizeof owner);
     crowd_release(call);
     crowd_run(crowd, 2 * LATENCY);
@@ -405,13 +390,12 @@ static void a_failover_back_to_the_same_address_is_noticed(void **state)
     crowd_close(crowd);
 }
 
-static void who_holds_what_the_new_master_does_not_know_is_told_at_once(void **state)
+TEST(who_holds_what_the_new_master_does_not_know_is_told_at_once)
 {
     static const dlock_options renewed = {.expiry_ms = 60000, .auto_renew = true};
     struct crowd *crowd = begin();
     struct call *kept;
     struct call *forgotten;
-    (void)state;
     kept = crowd_take(crowd, 0, "j", &renewed);
     forgotten = crowd_take(crowd, 0, "k", &renewed);
     crowd->meddled = true;
@@ -428,10 +412,9 @@ static void who_holds_what_the_new_master_does_not_know_is_told_at_once(void **s
 
 /* What was given back, or undone, in the last moment of the old master stands on the new one: the
  * program itself waits for it. After a minute there is no such lock any more. */
-static void who_waits_for_a_lock_that_he_gave_back_gives_it_back_again(void **state)
+TEST(who_waits_for_a_lock_that_he_gave_back_gives_it_back_again)
 {
     enum { RELEASED, UNDONE, FLUSHED, LATE, WAYS };
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         struct crowd *crowd = begin();
         struct world *world = crowd->world;
@@ -476,9 +459,8 @@ static void who_waits_for_a_lock_that_he_gave_back_gives_it_back_again(void **st
 
 /* The new master has missed an extend. The check after the failover restores a lease that covers
  * the handle's validity, with the margin for clocks that drift. */
-static void a_lease_that_a_failover_shortened_is_restored(void **state)
+TEST(a_lease_that_a_failover_shortened_is_restored)
 {
-    (void)state;
     for (int renews = 0; renews < 2; renews++) {
         const dlock_options options = {.expiry_ms = 10000, .auto_renew = renews};
         struct crowd *crowd = begin();
@@ -503,13 +485,12 @@ static void a_lease_that_a_failover_shortened_is_restored(void **state)
 }
 
 /* Only send() notices that the connection has ended, so no reply and no timer wakes the call. */
-static void the_master_is_sought_again_after_a_send_has_failed(void **state)
+TEST(the_master_is_sought_again_after_a_send_has_failed)
 {
     static const dlock_options retries = {.expiry_ms = 10000, .retry_count = 3};
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     works_again(crowd->factories[0], "j");
     for (int i = 0; i < world->socket_count; i++) {
         if (world->sockets[i].open && socket_side(&world->sockets[i]) == ON_COMMANDS) {
@@ -523,13 +504,12 @@ static void the_master_is_sought_again_after_a_send_has_failed(void **state)
 }
 
 /* The sentinels take turns at being down, and the first call ends before all have failed. */
-static void a_sentinel_that_failed_an_earlier_call_is_asked_again(void **state)
+TEST(a_sentinel_that_failed_an_earlier_call_is_asked_again)
 {
     static const dlock_options brief = {.expiry_ms = 10000, .wait_ms = 100};
     struct crowd *crowd = begin();
     struct fake_address *sentinels = &crowd->world->addresses[HOSTS];
     struct call *call;
-    (void)state;
     for (int i = 0; i < SENTINELS; i++) {
         sentinels[i].delay_ms = DLOCKI_NEVER;
     }
@@ -547,13 +527,12 @@ static void a_sentinel_that_failed_an_earlier_call_is_asked_again(void **state)
 
 /* The program learns of a failover when it needs no connection. Then it sleeps through the next
  * one, and the sentinels' connections end. */
-static void an_idle_program_without_a_connection_searches_again(void **state)
+TEST(an_idle_program_without_a_connection_searches_again)
 {
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
     struct call *call = crowd_take(crowd, 0, "j", &try_once);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     crowd_release(call);
     crowd_finish(crowd, call);
     names(0, 1, 1);
@@ -573,28 +552,5 @@ static void an_idle_program_without_a_connection_searches_again(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_asks_while_connections_are_rationed_is_served),
-        cmocka_unit_test(what_ended_while_nobody_looked_does_not_count),
-        cmocka_unit_test(what_is_no_address_is_not_believed),
-        cmocka_unit_test(a_master_may_have_the_longest_name),
-        cmocka_unit_test(a_sentinel_that_does_not_help_is_left_for_the_next),
-        cmocka_unit_test(a_sentinel_that_says_what_it_was_not_asked_is_left),
-        cmocka_unit_test(a_wait_is_old_when_a_connection_is_another_one),
-        cmocka_unit_test(news_of_our_master_are_followed_and_no_others),
-        cmocka_unit_test(a_master_that_says_it_is_none_is_left),
-        cmocka_unit_test(a_failover_that_was_missed_is_noticed),
-        cmocka_unit_test(who_is_connecting_to_the_old_master_turns_to_the_new_one),
-        cmocka_unit_test(a_connection_that_timed_out_between_two_calls_leads_to_a_search),
-        cmocka_unit_test(a_connection_that_timed_out_unnoticed_leads_to_a_search),
-        cmocka_unit_test(a_search_that_lay_idle_with_a_debt_begins_again),
-        cmocka_unit_test(a_failover_back_to_the_same_address_is_noticed),
-        cmocka_unit_test(who_holds_what_the_new_master_does_not_know_is_told_at_once),
-        cmocka_unit_test(who_waits_for_a_lock_that_he_gave_back_gives_it_back_again),
-        cmocka_unit_test(a_lease_that_a_failover_shortened_is_restored),
-        cmocka_unit_test(the_master_is_sought_again_after_a_send_has_failed),
-        cmocka_unit_test(a_sentinel_that_failed_an_earlier_call_is_asked_again),
-        cmocka_unit_test(an_idle_program_without_a_connection_searches_again),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -57,9 +57,8 @@ static void assert_next_call_is_warned(struct crowd *crowd)
 /* ---------------------------------------------------------------------- the warning is heard */
 
 /* The distance that all sentinels share does not count. */
-static void a_new_program_waits_for_a_distant_leader(void **state)
+TEST(a_new_program_waits_for_a_distant_leader)
 {
-    (void)state;
     for (int64_t shared_ms = 0; shared_ms <= 200; shared_ms += 200) {
         for (int64_t distance_ms = 6; distance_ms < BOUND / 2; distance_ms += 30) {
             struct crowd *crowd = begin();
@@ -71,10 +70,9 @@ static void a_new_program_waits_for_a_distant_leader(void **state)
     }
 }
 
-static void a_new_program_follows_a_promotion_that_only_a_distant_leader_knows(void **state)
+TEST(a_new_program_follows_a_promotion_that_only_a_distant_leader_knows)
 {
     struct crowd *crowd = begin();
-    (void)state;
     sentinel_is_at(0, 30);
     promote();
 
@@ -83,10 +81,9 @@ static void a_new_program_follows_a_promotion_that_only_a_distant_leader_knows(v
     end(crowd);
 }
 
-static void the_time_in_which_a_program_is_stopped_does_not_count(void **state)
+TEST(the_time_in_which_a_program_is_stopped_does_not_count)
 {
     struct crowd *crowd = begin();
-    (void)state;
     sentinel_is_at(0, 2 * SETTLE);
     warn_with(PLANNED);
 
@@ -97,9 +94,8 @@ static void the_time_in_which_a_program_is_stopped_does_not_count(void **state)
 }
 
 /* The program has never heard the leader. It has left its last connection half done, or not. */
-static void an_idle_program_finds_that_the_leader_is_back(void **state)
+TEST(an_idle_program_finds_that_the_leader_is_back)
 {
-    (void)state;
     for (int way = 0; way < 2 * ABSENCES; way++) {
         enum absence absence = way / 2;
         struct crowd *crowd = begin();
@@ -116,10 +112,9 @@ static void an_idle_program_finds_that_the_leader_is_back(void **state)
     }
 }
 
-static void a_frozen_leader_that_was_restarted_gets_the_whole_wait(void **state)
+TEST(a_frozen_leader_that_was_restarted_gets_the_whole_wait)
 {
     struct crowd *crowd = begin();
-    (void)state;
     leader_leaves(FROZEN);
     (void)acquire_ms(crowd);
 
@@ -129,10 +124,9 @@ static void a_frozen_leader_that_was_restarted_gets_the_whole_wait(void **state)
     assert_next_call_is_warned(crowd);
 }
 
-static void a_silent_leader_gets_the_time_that_it_used_to_need(void **state)
+TEST(a_silent_leader_gets_the_time_that_it_used_to_need)
 {
     struct crowd *crowd = begin();
-    (void)state;
     sentinel_is_at(0, 80);
     (void)acquire_ms(crowd);
 
@@ -146,10 +140,9 @@ static void a_silent_leader_gets_the_time_that_it_used_to_need(void **state)
     assert_next_call_is_warned(crowd);
 }
 
-static void the_end_of_a_connection_is_seen_behind_its_last_message(void **state)
+TEST(the_end_of_a_connection_is_seen_behind_its_last_message)
 {
     struct crowd *crowd = begin_in_use();
-    (void)state;
     for (int i = 0; i < SENTINELS; i++) {
         model_publish(sentinel(i)->model, "+try-failover", "master led2 host0 6379");
     }
@@ -161,11 +154,10 @@ static void the_end_of_a_connection_is_seen_behind_its_last_message(void **state
 }
 
 /* A stopped program finds its grant together with the end of the sentinels' connections. */
-static void a_grant_is_not_trusted_while_a_sentinel_is_reconnected(void **state)
+TEST(a_grant_is_not_trusted_while_a_sentinel_is_reconnected)
 {
     struct crowd *crowd = begin_in_use();
     struct world *world = crowd->world;
-    (void)state;
     world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_ASK)->delay_ms = SETTLE;
     struct call *call = crowd_acquire(crowd, 0, "k", &waits);
     crowd_run(crowd, TRIP);
@@ -177,10 +169,9 @@ static void a_grant_is_not_trusted_while_a_sentinel_is_reconnected(void **state)
 }
 
 /* The leader publishes nothing when it gives up. It is restarted, and leads the next attempt. */
-static void an_aborted_failover_does_not_hide_the_next_one(void **state)
+TEST(an_aborted_failover_does_not_hide_the_next_one)
 {
     struct crowd *crowd = begin_in_use();
-    (void)state;
     warn_with(PLANNED);
     (void)acquire_ms(crowd);
 
@@ -191,9 +182,8 @@ static void an_aborted_failover_does_not_hide_the_next_one(void **state)
 
 /* ------------------------------------------------------------------------------- what it costs */
 
-static void a_sentinel_that_refuses_costs_nothing(void **state)
+TEST(a_sentinel_that_refuses_costs_nothing)
 {
-    (void)state;
     struct crowd *crowd = begin();
     int64_t healthy_ms = acquire_ms(crowd);
     crowd_close(crowd);
@@ -209,10 +199,9 @@ static void a_sentinel_that_refuses_costs_nothing(void **state)
     crowd_close(crowd);
 }
 
-static void a_silent_sentinel_costs_the_bound_once(void **state)
+TEST(a_silent_sentinel_costs_the_bound_once)
 {
     static const int64_t pauses_ms[] = {100, 300, 1100, IDLE};
-    (void)state;
     for (int way = 0; way < 8; way++) {
         int64_t pause_ms = pauses_ms[way / 2];
         struct crowd *crowd = begin();
@@ -234,11 +223,10 @@ static void a_silent_sentinel_costs_the_bound_once(void **state)
     }
 }
 
-static void a_check_on_a_silent_sentinel_fails_no_call(void **state)
+TEST(a_check_on_a_silent_sentinel_fails_no_call)
 {
     static const dlock_options brief = {.expiry_ms = 1000, .wait_ms = 30};
     struct crowd *crowd = begin();
-    (void)state;
     leader_leaves(VANISHED);
     (void)acquire_ms(crowd);
 
@@ -250,9 +238,8 @@ static void a_check_on_a_silent_sentinel_fails_no_call(void **state)
 }
 
 /* The sentinel may be on the master's host, and have vanished with it. */
-static void fail_open_applies_in_the_wait_only_if_the_master_is_silent_too(void **state)
+TEST(fail_open_applies_in_the_wait_only_if_the_master_is_silent_too)
 {
-    (void)state;
     for (int is_silent = 0; is_silent < 2; is_silent++) {
         struct crowd *crowd = begin();
         crowd->meddled = true;
@@ -269,10 +256,9 @@ static void fail_open_applies_in_the_wait_only_if_the_master_is_silent_too(void 
 }
 
 /* The call has less time than a PING to that sentinel takes. */
-static void a_hurried_call_does_not_cost_the_connection_to_a_distant_sentinel(void **state)
+TEST(a_hurried_call_does_not_cost_the_connection_to_a_distant_sentinel)
 {
     struct crowd *crowd = begin();
-    (void)state;
     sentinel_is_at(0, 80);
     (void)acquire_ms(crowd);
 
@@ -284,11 +270,10 @@ static void a_hurried_call_does_not_cost_the_connection_to_a_distant_sentinel(vo
     end(crowd);
 }
 
-static void a_short_lease_is_not_extended_after_a_warning(void **state)
+TEST(a_short_lease_is_not_extended_after_a_warning)
 {
     static const dlock_options renewed = {.expiry_ms = 600, .auto_renew = true};
     struct crowd *crowd = begin_in_use();
-    (void)state;
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
     int before = writes(crowd->world);
 
@@ -301,22 +286,5 @@ static void a_short_lease_is_not_extended_after_a_warning(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_new_program_waits_for_a_distant_leader),
-        cmocka_unit_test(a_new_program_follows_a_promotion_that_only_a_distant_leader_knows),
-        cmocka_unit_test(the_time_in_which_a_program_is_stopped_does_not_count),
-        cmocka_unit_test(an_idle_program_finds_that_the_leader_is_back),
-        cmocka_unit_test(a_frozen_leader_that_was_restarted_gets_the_whole_wait),
-        cmocka_unit_test(a_silent_leader_gets_the_time_that_it_used_to_need),
-        cmocka_unit_test(the_end_of_a_connection_is_seen_behind_its_last_message),
-        cmocka_unit_test(a_grant_is_not_trusted_while_a_sentinel_is_reconnected),
-        cmocka_unit_test(an_aborted_failover_does_not_hide_the_next_one),
-        cmocka_unit_test(a_sentinel_that_refuses_costs_nothing),
-        cmocka_unit_test(a_silent_sentinel_costs_the_bound_once),
-        cmocka_unit_test(a_check_on_a_silent_sentinel_fails_no_call),
-        cmocka_unit_test(fail_open_applies_in_the_wait_only_if_the_master_is_silent_too),
-        cmocka_unit_test(a_hurried_call_does_not_cost_the_connection_to_a_distant_sentinel),
-        cmocka_unit_test(a_short_lease_is_not_extended_after_a_warning),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -18,9 +18,8 @@ static int granting_host(struct crowd *crowd)
     return host;
 }
 
-static void an_outvoted_sentinel_is_not_believed_although_it_replies_first(void **state)
+TEST(an_outvoted_sentinel_is_not_believed_although_it_replies_first)
 {
-    (void)state;
     for (int way = 0; way < 2 * SENTINELS; way++) {
         struct crowd *crowd = begin();
         forbid_epochs(way >= SENTINELS);
@@ -35,20 +34,18 @@ static void an_outvoted_sentinel_is_not_believed_although_it_replies_first(void 
     }
 }
 
-static void a_higher_epoch_wins_against_a_majority(void **state)
+TEST(a_higher_epoch_wins_against_a_majority)
 {
     struct crowd *crowd = begin();
-    (void)state;
     names(2, 1, 1);
     sentinel(2)->delay_ms = 2;
     assert_int_equal(granting_host(crowd), 1);
     crowd_close(crowd);
 }
 
-static void silent_sentinels_cost_no_time_out(void **state)
+TEST(silent_sentinels_cost_no_time_out)
 {
     enum { EXTRA = 200 - 2 * LATENCY };   /* the master is greeted during the wait */
-    (void)state;
     for (unsigned silent = 0; silent < 7; silent++) {
         struct crowd *crowd = begin();
         for (int i = 0; i < SENTINELS; i++) {
@@ -62,10 +59,9 @@ static void silent_sentinels_cost_no_time_out(void **state)
 }
 
 /* The other two are slow at first, or down. */
-static void votes_that_come_late_still_count(void **state)
+TEST(votes_that_come_late_still_count)
 {
     static const dlock_options renewed = {.expiry_ms = 60000, .auto_renew = true};
-    (void)state;
     for (int way = 0; way < 4; way++) {
         struct crowd *crowd = begin();
         struct call *call;
@@ -87,11 +83,10 @@ static void votes_that_come_late_still_count(void **state)
     }
 }
 
-static void a_tie_names_no_master_until_the_sentinels_agree(void **state)
+TEST(a_tie_names_no_master_until_the_sentinels_agree)
 {
     struct crowd *crowd = begin();
     struct call *call;
-    (void)state;
     forbid_epochs(true);
     names(1, 1, 1);
     sentinel(2)->now_errno = ECONNREFUSED;
@@ -109,10 +104,9 @@ static void a_tie_names_no_master_until_the_sentinels_agree(void **state)
     crowd_close(crowd);
 }
 
-static void two_names_of_one_master_are_no_tie(void **state)
+TEST(two_names_of_one_master_are_no_tie)
 {
     struct crowd *crowd = begin();
-    (void)state;
     forbid_epochs(true);
     masters[1].host = "alias";
     crowd->world->addresses[crowd->world->address_count++].name = NULL;   /* any name has it */
@@ -122,10 +116,9 @@ static void two_names_of_one_master_are_no_tie(void **state)
 }
 
 /* The sentinel that leads a failover knows of it up to two seconds before the others. */
-static void an_announcement_outweighs_sentinels_that_have_not_heard_it(void **state)
+TEST(an_announcement_outweighs_sentinels_that_have_not_heard_it)
 {
     struct crowd *crowd = begin();
-    (void)state;
     forbid_epochs(true);
     assert_int_equal(granting_host(crowd), 0);
     names(0, 1, 1);
@@ -138,10 +131,9 @@ static void an_announcement_outweighs_sentinels_that_have_not_heard_it(void **st
     crowd_close(crowd);
 }
 
-static void a_lower_epoch_counts_only_if_all_name_it_or_the_master_fails(void **state)
+TEST(a_lower_epoch_counts_only_if_all_name_it_or_the_master_fails)
 {
     enum { OUTDATED, SET_UP_AGAIN, MASTER_FAILS, WAYS };
-    (void)state;
     for (int way = 0; way < WAYS; way++) {
         struct crowd *crowd = begin();
         move_to(crowd->world, 1);
@@ -191,9 +183,8 @@ static void ends_on_host0_despite_the_first_sentinel(struct crowd *crowd)
 
 /* The first sentinel announces a failover and misses the next one, which leads back. The program
  * follows the first failover, or is idle and reads all announcements at once. */
-static void the_witness_of_an_earlier_failover_is_outvoted(void **state)
+TEST(the_witness_of_an_earlier_failover_is_outvoted)
 {
-    (void)state;
     for (int way = 0; way < 4; way++) {
         struct crowd *crowd = begin_with_epochs(way % 2 == 0);
         works_again(crowd->factories[0], "j");
@@ -215,9 +206,8 @@ static void the_witness_of_an_earlier_failover_is_outvoted(void **state)
 }
 
 /* The master refuses one connection. In the next search only the outvoted sentinel is quick. */
-static void an_outvoted_sentinel_does_not_win_the_next_search_by_speed(void **state)
+TEST(an_outvoted_sentinel_does_not_win_the_next_search_by_speed)
 {
-    (void)state;
     for (int epochs = 0; epochs < 2; epochs++) {
         struct crowd *crowd = begin_with_epochs(epochs);
         dlock_lock lock = DLOCK_INIT;
@@ -233,11 +223,10 @@ static void an_outvoted_sentinel_does_not_win_the_next_search_by_speed(void **st
 }
 
 /* The same, but the sentinels that know better are slow to accept a new connection. */
-static void an_outvoted_sentinel_does_not_win_while_the_others_reconnect(void **state)
+TEST(an_outvoted_sentinel_does_not_win_while_the_others_reconnect)
 {
     struct crowd *crowd = begin_with_epochs(true);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     for (int i = 0; i < SENTINELS; i++) {
         names(i, i == 0, i == 0 ? 1 : 2);
     }
@@ -250,10 +239,9 @@ static void an_outvoted_sentinel_does_not_win_while_the_others_reconnect(void **
 }
 
 /* One sentinel announces the last failover late and falls silent. Another reports the next one. */
-static void a_silent_witness_does_not_keep_us_on_a_lower_epoch(void **state)
+TEST(a_silent_witness_does_not_keep_us_on_a_lower_epoch)
 {
     struct crowd *crowd = begin();
-    (void)state;
     works_again(crowd->factories[0], "j");
     world_fault(crowd->world, FAULT_DEAF, DLOCKI_COMMAND_SEEK);
     model_publish(sentinel(0)->model, "+switch-master", "led host1 6379 host0 6379");
@@ -267,13 +255,12 @@ static void a_silent_witness_does_not_keep_us_on_a_lower_epoch(void **state)
 }
 
 /* During a search, a holder stays connected to a master that rejects writes: it may recover. */
-static void a_doubted_master_is_left_at_the_first_higher_epoch(void **state)
+TEST(a_doubted_master_is_left_at_the_first_higher_epoch)
 {
     enum { FAR = 600 };
     struct crowd *crowd = begin();
     struct world *world = crowd->world;
     const dlocki_node *node = &crowd->factories[0]->node;
-    (void)state;
 
     crowd_take(crowd, 0, "held", &(dlock_options){.expiry_ms = 60000, .auto_renew = true});
     names(0, 1, 1);
@@ -296,12 +283,11 @@ static void a_doubted_master_is_left_at_the_first_higher_epoch(void **state)
 }
 
 /* The announcement is outdated, and expires while the program is idle. */
-static void writes_wait_for_the_votes_that_an_announcement_had_outweighed(void **state)
+TEST(writes_wait_for_the_votes_that_an_announcement_had_outweighed)
 {
     struct crowd *crowd = begin_with_epochs(false);
     dlock_factory *factory = crowd->factories[0];
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
 
     works_again(factory, "j");
     names(0, 1, 0);
@@ -322,10 +308,9 @@ static void writes_wait_for_the_votes_that_an_announcement_had_outweighed(void *
 }
 
 /* The first sentinel announces a failover, and is silent when the others name its old master. */
-static void a_witness_is_awaited_only_while_its_announcement_counts(void **state)
+TEST(a_witness_is_awaited_only_while_its_announcement_counts)
 {
     struct crowd *crowd = begin_with_epochs(false);
-    (void)state;
     works_again(crowd->factories[0], "j");
     model_publish(sentinel(0)->model, "+switch-master", "led host1 6379 host0 6379");
     crowd_run(crowd, 2 * DLOCKI_HELLO_MS - 400);
@@ -344,10 +329,9 @@ static void a_witness_is_awaited_only_while_its_announcement_counts(void **state
     crowd_close(crowd);
 }
 
-static void a_master_that_replaced_one_and_was_replaced_is_not_chosen(void **state)
+TEST(a_master_that_replaced_one_and_was_replaced_is_not_chosen)
 {
     struct crowd *crowd = begin_with_epochs(false);
-    (void)state;
     works_again(crowd->factories[0], "j");
     masters[0].host = "host2";
     names(1, 1, 1);
@@ -361,23 +345,5 @@ static void a_master_that_replaced_one_and_was_replaced_is_not_chosen(void **sta
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_outvoted_sentinel_is_not_believed_although_it_replies_first),
-        cmocka_unit_test(a_higher_epoch_wins_against_a_majority),
-        cmocka_unit_test(silent_sentinels_cost_no_time_out),
-        cmocka_unit_test(votes_that_come_late_still_count),
-        cmocka_unit_test(a_tie_names_no_master_until_the_sentinels_agree),
-        cmocka_unit_test(two_names_of_one_master_are_no_tie),
-        cmocka_unit_test(an_announcement_outweighs_sentinels_that_have_not_heard_it),
-        cmocka_unit_test(a_lower_epoch_counts_only_if_all_name_it_or_the_master_fails),
-        cmocka_unit_test(the_witness_of_an_earlier_failover_is_outvoted),
-        cmocka_unit_test(an_outvoted_sentinel_does_not_win_the_next_search_by_speed),
-        cmocka_unit_test(an_outvoted_sentinel_does_not_win_while_the_others_reconnect),
-        cmocka_unit_test(a_silent_witness_does_not_keep_us_on_a_lower_epoch),
-        cmocka_unit_test(a_doubted_master_is_left_at_the_first_higher_epoch),
-        cmocka_unit_test(writes_wait_for_the_votes_that_an_announcement_had_outweighed),
-        cmocka_unit_test(a_witness_is_awaited_only_while_its_announcement_counts),
-        cmocka_unit_test(a_master_that_replaced_one_and_was_replaced_is_not_chosen),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

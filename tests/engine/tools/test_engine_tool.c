@@ -2,9 +2,8 @@
 #define DLOCKI_TOOL
 #include "tests/engine/sentinel/planned.h"
 
-static void a_planned_failover_is_a_pause_and_a_cause(void **state)
+TEST(a_planned_failover_is_a_pause_and_a_cause)
 {
-    (void)state;
     struct crowd *crowd = begin_in_use();
     dlock_factory *factory = crowd->factories[0];
     assert_false(dlocki_tool_is_paused(factory));
@@ -21,9 +20,8 @@ static void a_planned_failover_is_a_pause_and_a_cause(void **state)
     crowd_close(crowd);
 }
 
-static void a_takeover_keeps_the_validity_and_sends_nothing(void **state)
+TEST(a_takeover_keeps_the_validity_and_sends_nothing)
 {
-    (void)state;
     struct crowd *crowd = crowd_begin(2, LATENCY);
     struct call *holder = crowd_take(crowd, 0, "k", &try_once);
     dlocki_tool_tenure tenure;
@@ -48,9 +46,8 @@ static void note_answer(dlock_lock *lock, bool answer, void *user)
     *(bool *)user = answer;
 }
 
-static void a_release_after_need_not_block(void **state)
+TEST(a_release_after_need_not_block)
 {
-    (void)state;
     struct crowd *crowd = crowd_begin(2, LATENCY);
     struct call *holder = crowd_take(crowd, 0, "k", &try_once);
     bool answer = false;
@@ -65,9 +62,8 @@ static void a_release_after_need_not_block(void **state)
     crowd_close(crowd);
 }
 
-static void descriptors_are_reopened_only_once(void **state)
+TEST(descriptors_are_reopened_only_once)
 {
-    (void)state;
     struct crowd *crowd = crowd_begin(1, LATENCY);
     dlock_factory *factory = dlocki_open_in(crowd->factories[0]->kernel,
                                             crowd->factories[0]->context, "redis://a", NULL, NULL);
@@ -84,9 +80,8 @@ static void descriptors_are_reopened_only_once(void **state)
     crowd_close(crowd);
 }
 
-static void the_fork_mark_is_set_in_the_parent(void **state)
+TEST(the_fork_mark_is_set_in_the_parent)
 {
-    (void)state;
     const int *mark = dlocki_tool_open_fork_mark();
     assert_true(mark == NULL || *mark != 0);
 }
@@ -103,9 +98,8 @@ static bool have_same_servers(const char *one, const char *other)
     return answer;
 }
 
-static void urls_are_compared_without_their_logins_and_order(void **state)
+TEST(urls_are_compared_without_their_logins_and_order)
 {
-    (void)state;
     assert_true(have_same_servers("redis://:old@a", "redis://:new@a"));
     assert_true(
         have_same_servers("redis://a redis://b redis://c", "redis://c redis://a redis://b"));
@@ -117,13 +111,5 @@ static void urls_are_compared_without_their_logins_and_order(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_planned_failover_is_a_pause_and_a_cause),
-        cmocka_unit_test(a_takeover_keeps_the_validity_and_sends_nothing),
-        cmocka_unit_test(a_release_after_need_not_block),
-        cmocka_unit_test(descriptors_are_reopened_only_once),
-        cmocka_unit_test(the_fork_mark_is_set_in_the_parent),
-        cmocka_unit_test(urls_are_compared_without_their_logins_and_order),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -41,9 +41,10 @@ static int job_teardown(void **state)
     return scene_teardown(state);
 }
 
-static void a_late_success_survives_a_full_server_and_a_lost_reply(void **state)
+#define JOB_SCENE scene_setup, job_teardown
+
+TEST(a_late_success_survives_a_full_server_and_a_lost_reply, JOB_SCENE)
 {
-    (void)state;
     dlocki_tool_tenure tenure = begin_and_lose();
     world_switches(&the_world)->out_of_memory = true;
     world_fault(&the_world, FAULT_CLOSE_AFTER, EXTEND);
@@ -55,9 +56,8 @@ static void a_late_success_survives_a_full_server_and_a_lost_reply(void **state)
     assert_null(world_find(&the_world, "k"));
 }
 
-static void a_late_success_needs_the_record_of_its_own_attempt(void **state)
+TEST(a_late_success_needs_the_record_of_its_own_attempt, JOB_SCENE)
 {
-    (void)state;
     dlocki_tool_tenure tenure = begin_and_lose();
     dlock_lock *next = begin_job("v1", 2);
     assert_int_equal(settle_job(first_factory(), &tenure), DLOCK_LOST);
@@ -68,9 +68,8 @@ static void a_late_success_needs_the_record_of_its_own_attempt(void **state)
     assert_null(world_find(&the_world, JOB_RECORD));
 }
 
-static void a_late_success_leaves_the_next_job_alone(void **state)
+TEST(a_late_success_leaves_the_next_job_alone, JOB_SCENE)
 {
-    (void)state;
     dlocki_tool_tenure tenure = begin_and_lose();
     dlock_lock *next = begin_job("v2", 1);
 
@@ -79,9 +78,8 @@ static void a_late_success_leaves_the_next_job_alone(void **state)
     assert_yes(dlock_release(next), next);
 }
 
-static void replicas_must_confirm_a_late_success(void **state)
+TEST(replicas_must_confirm_a_late_success, JOB_SCENE)
 {
-    (void)state;
     dlocki_tool_tenure tenure = begin_and_lose();
     world_switches(&the_world)->replicas = 1;
     assert_true(holds(arrive_with(&(dlock_config){.replicas = 1}, ONCE)));
@@ -93,9 +91,8 @@ static void replicas_must_confirm_a_late_success(void **state)
     assert_int_equal(settle_job(factory, &tenure), DLOCK_OK);
 }
 
-static void an_empty_replica_cannot_say_what_became_of_a_job(void **state)
+TEST(an_empty_replica_cannot_say_what_became_of_a_job, JOB_SCENE)
 {
-    (void)state;
     dlocki_tool_tenure tenure = begin_and_lose();
     world_flush(&the_world);
     world_switches(&the_world)->read_only = true;
@@ -106,16 +103,7 @@ static void an_empty_replica_cannot_say_what_became_of_a_job(void **state)
     assert_int_equal(settle_job(first_factory(), &tenure), DLOCK_LOST);
 }
 
-#define JOB_SCENE(test) cmocka_unit_test_setup_teardown(test, scene_setup, job_teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        JOB_SCENE(a_late_success_survives_a_full_server_and_a_lost_reply),
-        JOB_SCENE(a_late_success_needs_the_record_of_its_own_attempt),
-        JOB_SCENE(a_late_success_leaves_the_next_job_alone),
-        JOB_SCENE(replicas_must_confirm_a_late_success),
-        JOB_SCENE(an_empty_replica_cannot_say_what_became_of_a_job),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -23,10 +23,9 @@ static int begin(void **state)
     return 0;
 }
 
-static void a_new_holder_and_an_expiry_are_reported_within_a_second(void **state)
+TEST(a_new_holder_and_an_expiry_are_reported_within_a_second, begin)
 {
     struct call *call = watch(NULL);
-    (void)state;
     run(10 * SECOND);
     assert_int_equal(call->told, 0);
     assert_in_range(seen_count(INSPECT), 20, 30);
@@ -44,10 +43,9 @@ static void a_new_holder_and_an_expiry_are_reported_within_a_second(void **state
     scene_end();
 }
 
-static void the_same_factory_with_a_new_fence_is_a_change(void **state)
+TEST(the_same_factory_with_a_new_fence_is_a_change, begin)
 {
     struct call *holder = start(&lease);
-    (void)state;
     assert_true(watch(NULL)->answer);
     struct call *call = watch(NULL);
     assert_yes(dlock_release(&holder->lock), &holder->lock);
@@ -58,10 +56,9 @@ static void the_same_factory_with_a_new_fence_is_a_change(void **state)
     scene_end();
 }
 
-static void a_watch_outlasts_an_outage_but_not_a_refusal(void **state)
+TEST(a_watch_outlasts_an_outage_but_not_a_refusal, begin)
 {
     struct call *call = watch(NULL);
-    (void)state;
     world_fault(&the_world, FAULT_CLOSE_AFTER, INSPECT)->times = 6;
     run(5 * SECOND);
     world_answer(&the_world, INSPECT, SAYS_LATER);
@@ -77,12 +74,11 @@ static void a_watch_outlasts_an_outage_but_not_a_refusal(void **state)
     scene_end();
 }
 
-static void a_watch_ends_with_its_time_or_by_any_cancel(void **state)
+TEST(a_watch_ends_with_its_time_or_by_any_cancel, begin)
 {
     dlock_token token = DLOCK_INIT;
     struct call *calls[] = {watch(&(dlock_options){.wait_ms = SECOND}), watch(NULL),
                             watch(&(dlock_options){.cancel_token = &token}), watch(NULL)};
-    (void)state;
     run(SECOND - 5 * SETTLE);
     assert_int_equal(calls[0]->told, 0);
     run(2 * SETTLE);
@@ -101,10 +97,9 @@ static void a_watch_ends_with_its_time_or_by_any_cancel(void **state)
     scene_end();
 }
 
-static void a_close_ends_a_watch(void **state)
+TEST(a_close_ends_a_watch, begin)
 {
     struct call *call = watch(NULL);
-    (void)state;
     scene_end();
     assert_int_equal(call->told, 1);
     assert_no(call->answer, &call->lock, DLOCK_CANCELLED);
@@ -112,12 +107,5 @@ static void a_close_ends_a_watch(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_new_holder_and_an_expiry_are_reported_within_a_second, begin),
-        cmocka_unit_test_setup(the_same_factory_with_a_new_fence_is_a_change, begin),
-        cmocka_unit_test_setup(a_watch_outlasts_an_outage_but_not_a_refusal, begin),
-        cmocka_unit_test_setup(a_watch_ends_with_its_time_or_by_any_cancel, begin),
-        cmocka_unit_test_setup(a_close_ends_a_watch, begin),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -65,7 +65,7 @@ static inline void live_reopen(struct live *live, const char *url, const dlock_c
     live->factory = open_factory(url, config);
 }
 
-#define LIVE(test) cmocka_unit_test_setup_teardown(test, live_setup, live_teardown)
+#define LIVE live_setup, live_teardown
 
 /* Where the library has a thread of its own, that goes on when a test fails, and a loop's calls are
  * still pending: what they write to must not go with the stack, and must be closed. */
@@ -85,7 +85,7 @@ static inline int live_closing_teardown(void **state)
     return live_teardown(state);
 }
 
-#define LIVE_CLOSED(test) cmocka_unit_test_setup_teardown(test, live_setup, live_closing_teardown)
+#define LIVE_CLOSED live_setup, live_closing_teardown
 
 /* For tests that are not about timeouts: no machine is slow enough to reach these. */
 static inline const dlock_config *patient_config(void)
@@ -101,8 +101,7 @@ static inline int live_patient_setup(void **state)
     return 0;
 }
 
-#define LIVE_PATIENT(test) \
-    cmocka_unit_test_setup_teardown(test, live_patient_setup, live_closing_teardown)
+#define LIVE_PATIENT live_patient_setup, live_closing_teardown
 
 static inline dlock_stats stats_of(const dlock_factory *factory)
 {

@@ -23,7 +23,7 @@ static void warm_up(struct live *live)
 
 /* ---------------------------------------------------------------------- what lies on the server */
 
-static void a_key_is_a_string_that_holds_the_owner_and_expires(void **state)
+TEST(a_key_is_a_string_that_holds_the_owner_and_expires, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -46,7 +46,7 @@ static void a_key_is_a_string_that_holds_the_owner_and_expires(void **state)
     live_end(live);
 }
 
-static void a_fence_is_the_score_of_the_only_member_f(void **state)
+TEST(a_fence_is_the_score_of_the_only_member_f, LIVE)
 {
     struct live *live = live_of(state);
     struct server *server = &live->server;
@@ -71,7 +71,7 @@ static void a_fence_is_the_score_of_the_only_member_f(void **state)
     live_end(live);
 }
 
-static void a_counter_lives_ten_times_as_long_as_a_long_lease(void **state)
+TEST(a_counter_lives_ten_times_as_long_as_a_long_lease, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -84,7 +84,7 @@ static void a_counter_lives_ten_times_as_long_as_a_long_lease(void **state)
     live_end(live);
 }
 
-static void a_released_key_leaves_only_the_counter(void **state)
+TEST(a_released_key_leaves_only_the_counter, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -98,7 +98,7 @@ static void a_released_key_leaves_only_the_counter(void **state)
     live_end(live);
 }
 
-static void helper_keys_follow_the_hash_tag(void **state)
+TEST(helper_keys_follow_the_hash_tag, LIVE)
 {
     static const struct {
         const char *key;
@@ -125,7 +125,7 @@ static void helper_keys_follow_the_hash_tag(void **state)
 }
 
 /* Names that look alike, all held at once: two keys on the server for each. */
-static void no_two_keys_share_a_helper_key(void **state)
+TEST(no_two_keys_share_a_helper_key, LIVE)
 {
     static const char *const keys[] = {"x",   "{x}",   "{x",   "x}",      "a}b",       "{}x",
                                        "{}",  "}{",    "{{x}", "{x}}",    "x:dlock",   "{x}:dlock",
@@ -145,7 +145,7 @@ static void no_two_keys_share_a_helper_key(void **state)
     live_end(live);
 }
 
-static void a_key_may_hold_any_bytes(void **state)
+TEST(a_key_may_hold_any_bytes, LIVE)
 {
     static char longest[DLOCK_KEY_MAX];
     const struct {
@@ -191,7 +191,7 @@ static void a_key_may_hold_any_bytes(void **state)
     live_end(live);
 }
 
-static void a_key_beyond_the_limit_is_refused_before_any_byte_is_sent(void **state)
+TEST(a_key_beyond_the_limit_is_refused_before_any_byte_is_sent, LIVE)
 {
     struct live *live = live_of(state);
     static char key[DLOCK_KEY_MAX + 2];
@@ -212,7 +212,7 @@ static void a_key_beyond_the_limit_is_refused_before_any_byte_is_sent(void **sta
 
 /* -------------------------------------------------------------------------------------- release */
 
-static void a_release_is_true_once_and_a_second_one_is_lost_without_io(void **state)
+TEST(a_release_is_true_once_and_a_second_one_is_lost_without_io, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -230,7 +230,7 @@ static void a_release_is_true_once_and_a_second_one_is_lost_without_io(void **st
     live_end(live);
 }
 
-static void a_release_after_expiry_is_lost_in_one_round_trip(void **state)
+TEST(a_release_after_expiry_is_lost_in_one_round_trip, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -248,7 +248,7 @@ static void a_release_after_expiry_is_lost_in_one_round_trip(void **state)
     live_end(live);
 }
 
-static void a_release_or_extend_never_touches_what_is_anothers(void **state)
+TEST(a_release_or_extend_never_touches_what_is_anothers, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -273,7 +273,7 @@ static void a_release_or_extend_never_touches_what_is_anothers(void **state)
 }
 
 /* What an operator, or a library that re-creates its key, does to ours. */
-static void a_lock_taken_away_by_others_is_lost_at_the_next_contact(void **state)
+TEST(a_lock_taken_away_by_others_is_lost_at_the_next_contact, LIVE)
 {
     static const struct {
         const char *command;
@@ -306,7 +306,7 @@ static void a_lock_taken_away_by_others_is_lost_at_the_next_contact(void **state
     live_end(live);
 }
 
-static void a_key_that_became_another_type_is_never_changed(void **state)
+TEST(a_key_that_became_another_type_is_never_changed, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -322,7 +322,7 @@ static void a_key_that_became_another_type_is_never_changed(void **state)
     live_end(live);
 }
 
-static void a_forgotten_lock_lapses_by_itself(void **state)
+TEST(a_forgotten_lock_lapses_by_itself, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -340,7 +340,7 @@ static void a_forgotten_lock_lapses_by_itself(void **state)
 
 /* --------------------------------------------------------------------------------------- extend */
 
-static void an_extend_lengthens_and_never_shortens(void **state)
+TEST(an_extend_lengthens_and_never_shortens, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -363,7 +363,7 @@ static void an_extend_lengthens_and_never_shortens(void **state)
     live_end(live);
 }
 
-static void an_extend_of_zero_means_the_expiry_as_acquired(void **state)
+TEST(an_extend_of_zero_means_the_expiry_as_acquired, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -380,7 +380,7 @@ static void an_extend_of_zero_means_the_expiry_as_acquired(void **state)
     live_end(live);
 }
 
-static void an_extend_after_expiry_is_lost_and_creates_nothing(void **state)
+TEST(an_extend_after_expiry_is_lost_and_creates_nothing, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -395,7 +395,7 @@ static void an_extend_after_expiry_is_lost_and_creates_nothing(void **state)
     live_end(live);
 }
 
-static void an_extend_leaves_a_persisted_key_persistent(void **state)
+TEST(an_extend_leaves_a_persisted_key_persistent, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -408,7 +408,7 @@ static void an_extend_leaves_a_persisted_key_persistent(void **state)
     live_end(live);
 }
 
-static void an_extend_by_nonsense_is_refused_and_changes_nothing(void **state)
+TEST(an_extend_by_nonsense_is_refused_and_changes_nothing, LIVE)
 {
     static const int64_t nonsense[] = {-1, 1, 2, INT64_MIN, INT64_MAX, DLOCK_EXPIRY_MAX_MS + 1};
     struct live *live = live_of(state);
@@ -426,7 +426,7 @@ static void an_extend_by_nonsense_is_refused_and_changes_nothing(void **state)
 
 /* --------------------------------------------------------------------------------- held by whom */
 
-static void a_held_handle_cannot_acquire_and_keeps_what_it_has(void **state)
+TEST(a_held_handle_cannot_acquire_and_keeps_what_it_has, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -440,7 +440,7 @@ static void a_held_handle_cannot_acquire_and_keeps_what_it_has(void **state)
     live_end(live);
 }
 
-static void a_held_lock_is_busy_for_handle_factory_and_process_alike(void **state)
+TEST(a_held_lock_is_busy_for_handle_factory_and_process_alike, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *second = open_factory(live->server.url, NULL);
@@ -460,7 +460,7 @@ static void a_held_lock_is_busy_for_handle_factory_and_process_alike(void **stat
 }
 
 /* Whatever another library keeps there: binary, nothing at all, a megabyte. */
-static void a_foreign_string_is_busy_and_stays_as_it_is(void **state)
+TEST(a_foreign_string_is_busy_and_stays_as_it_is, LIVE)
 {
     enum { MEGABYTE = 1 << 20 };
     char *large = (char *)malloc(MEGABYTE);
@@ -489,7 +489,7 @@ static void a_foreign_string_is_busy_and_stays_as_it_is(void **state)
     live_end(live);
 }
 
-static void a_foreign_type_is_refused_at_once(void **state)
+TEST(a_foreign_type_is_refused_at_once, LIVE)
 {
     static const char *const makers[] = {"RPUSH k a", "SADD k a", "HSET k a b", "ZADD k 1 a",
                                          "XADD k * a b"};
@@ -516,7 +516,7 @@ static void a_foreign_type_is_refused_at_once(void **state)
 }
 
 /* A client that locks as every other library does. */
-static void a_plain_set_nx_px_client_excludes_us_and_is_excluded(void **state)
+TEST(a_plain_set_nx_px_client_excludes_us_and_is_excluded, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -540,7 +540,7 @@ static void a_plain_set_nx_px_client_excludes_us_and_is_excluded(void **state)
 
 /* --------------------------------------------------------------------------------------- fences */
 
-static void a_fence_grows_with_every_grant_and_not_with_an_extend(void **state)
+TEST(a_fence_grows_with_every_grant_and_not_with_an_extend, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -558,7 +558,7 @@ static void a_fence_grows_with_every_grant_and_not_with_an_extend(void **state)
 }
 
 /* What may have happened to the counter: a failover, an old snapshot, a flush. */
-static void a_fence_grows_although_the_counter_was_lost_or_fell_behind(void **state)
+TEST(a_fence_grows_although_the_counter_was_lost_or_fell_behind, LIVE)
 {
     static const char *const accidents[] = {
         "DEL {k}:fence",       "ZADD {k}:fence 5 f", "ZADD {k}:fence 0 f",
@@ -583,7 +583,7 @@ static void a_fence_grows_although_the_counter_was_lost_or_fell_behind(void **st
     live_end(live);
 }
 
-static void a_counter_ahead_of_the_clock_goes_on_by_one(void **state)
+TEST(a_counter_ahead_of_the_clock_goes_on_by_one, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -596,7 +596,7 @@ static void a_counter_ahead_of_the_clock_goes_on_by_one(void **state)
     live_end(live);
 }
 
-static void a_counter_that_is_no_counter_is_refused_and_nothing_is_set(void **state)
+TEST(a_counter_that_is_no_counter_is_refused_and_nothing_is_set, LIVE)
 {
     static const struct {
         const char *name;
@@ -630,7 +630,7 @@ static void a_counter_that_is_no_counter_is_refused_and_nothing_is_set(void **st
     live_end(live);
 }
 
-static void a_release_frees_whatever_became_of_the_counter(void **state)
+TEST(a_release_frees_whatever_became_of_the_counter, LIVE)
 {
     static const char *const makers[] = {"SET {k}:fence x", "RPUSH {k}:fence x",
                                          "ZADD {k}:fence 9007199254740991 f"};
@@ -648,7 +648,7 @@ static void a_release_frees_whatever_became_of_the_counter(void **state)
     live_end(live);
 }
 
-static void a_lock_without_fence_has_fence_zero_and_no_counter(void **state)
+TEST(a_lock_without_fence_has_fence_zero_and_no_counter, LIVE)
 {
     static const dlock_options ways[] = {
         {.no_fence = true},
@@ -676,7 +676,7 @@ static void a_lock_without_fence_has_fence_zero_and_no_counter(void **state)
 
 /* -------------------------------------------------------------------------------------- waiting */
 
-static void attempts_are_counted_and_paced(void **state)
+TEST(attempts_are_counted_and_paced, LIVE)
 {
     static const struct {
         int code;
@@ -737,7 +737,7 @@ static void attempts_are_counted_and_paced(void **state)
 }
 
 /* The pause is ten seconds, the holder's lease is not: nobody sleeps past its end. */
-static void a_waiter_is_in_soon_after_the_lease_has_ended(void **state)
+TEST(a_waiter_is_in_soon_after_the_lease_has_ended, LIVE)
 {
     static const dlock_options waits[] = {
         {.retry_delay_ms = 10000, .wait_ms = DLOCK_FOREVER},
@@ -765,7 +765,7 @@ static void a_waiter_is_in_soon_after_the_lease_has_ended(void **state)
 }
 
 /* The holder gives back early and tells nobody: a foreign client, or a release in this version. */
-static void a_waiter_finds_a_key_given_back_within_its_own_pace(void **state)
+TEST(a_waiter_finds_a_key_given_back_within_its_own_pace, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -785,7 +785,7 @@ static void a_waiter_finds_a_key_given_back_within_its_own_pace(void **state)
     live_end(live);
 }
 
-static void a_key_without_expiry_is_waited_for_and_never_expired(void **state)
+TEST(a_key_without_expiry_is_waited_for_and_never_expired, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -798,7 +798,7 @@ static void a_key_without_expiry_is_waited_for_and_never_expired(void **state)
     live_end(live);
 }
 
-static void nonsense_in_options_is_an_argument_and_nothing_is_sent(void **state)
+TEST(nonsense_in_options_is_an_argument_and_nothing_is_sent, LIVE)
 {
     static const dlock_options cases[] = {
         {.expiry_ms = -1},        {.expiry_ms = 1},
@@ -818,7 +818,7 @@ static void nonsense_in_options_is_an_argument_and_nothing_is_sent(void **state)
 }
 
 /* A release after EVALSHA met NOSCRIPT, an extend, an acquire: nobody notices. */
-static void a_flushed_script_cache_is_never_noticed(void **state)
+TEST(a_flushed_script_cache_is_never_noticed, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -838,7 +838,7 @@ static void a_flushed_script_cache_is_never_noticed(void **state)
 }
 
 /* Newer servers keep the last five hundred scripts that came by EVAL: ours are forgotten then. */
-static void scripts_forgotten_among_many_others_are_never_noticed(void **state)
+TEST(scripts_forgotten_among_many_others_are_never_noticed, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -867,44 +867,5 @@ static void scripts_forgotten_among_many_others_are_never_noticed(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(a_key_is_a_string_that_holds_the_owner_and_expires),
-        LIVE(a_fence_is_the_score_of_the_only_member_f),
-        LIVE(a_counter_lives_ten_times_as_long_as_a_long_lease),
-        LIVE(a_released_key_leaves_only_the_counter),
-        LIVE(helper_keys_follow_the_hash_tag),
-        LIVE(no_two_keys_share_a_helper_key),
-        LIVE(a_key_may_hold_any_bytes),
-        LIVE(a_key_beyond_the_limit_is_refused_before_any_byte_is_sent),
-        LIVE(a_release_is_true_once_and_a_second_one_is_lost_without_io),
-        LIVE(a_release_after_expiry_is_lost_in_one_round_trip),
-        LIVE(a_release_or_extend_never_touches_what_is_anothers),
-        LIVE(a_lock_taken_away_by_others_is_lost_at_the_next_contact),
-        LIVE(a_key_that_became_another_type_is_never_changed),
-        LIVE(a_forgotten_lock_lapses_by_itself),
-        LIVE(an_extend_lengthens_and_never_shortens),
-        LIVE(an_extend_of_zero_means_the_expiry_as_acquired),
-        LIVE(an_extend_after_expiry_is_lost_and_creates_nothing),
-        LIVE(an_extend_leaves_a_persisted_key_persistent),
-        LIVE(an_extend_by_nonsense_is_refused_and_changes_nothing),
-        LIVE(a_held_handle_cannot_acquire_and_keeps_what_it_has),
-        LIVE(a_held_lock_is_busy_for_handle_factory_and_process_alike),
-        LIVE(a_foreign_string_is_busy_and_stays_as_it_is),
-        LIVE(a_foreign_type_is_refused_at_once),
-        LIVE(a_plain_set_nx_px_client_excludes_us_and_is_excluded),
-        LIVE(a_fence_grows_with_every_grant_and_not_with_an_extend),
-        LIVE(a_fence_grows_although_the_counter_was_lost_or_fell_behind),
-        LIVE(a_counter_ahead_of_the_clock_goes_on_by_one),
-        LIVE(a_counter_that_is_no_counter_is_refused_and_nothing_is_set),
-        LIVE(a_release_frees_whatever_became_of_the_counter),
-        LIVE(a_lock_without_fence_has_fence_zero_and_no_counter),
-        LIVE(attempts_are_counted_and_paced),
-        LIVE(a_waiter_is_in_soon_after_the_lease_has_ended),
-        LIVE(a_waiter_finds_a_key_given_back_within_its_own_pace),
-        LIVE(a_key_without_expiry_is_waited_for_and_never_expired),
-        LIVE(nonsense_in_options_is_an_argument_and_nothing_is_sent),
-        LIVE(a_flushed_script_cache_is_never_noticed),
-        LIVE(scripts_forgotten_among_many_others_are_never_noticed),
-    };
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

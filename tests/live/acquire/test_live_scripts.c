@@ -76,7 +76,7 @@ static uint64_t assert_granted(struct live *live, redisContext *inbox, const cha
 
 /* --------------------------------------------------------------------------- release hands over */
 
-static void a_release_hands_over_to_a_subscribed_waiter(void **state)
+TEST(a_release_hands_over_to_a_subscribed_waiter, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -99,7 +99,7 @@ static void a_release_hands_over_to_a_subscribed_waiter(void **state)
     live_end(live);
 }
 
-static void a_release_hands_over_in_the_order_of_the_line(void **state)
+TEST(a_release_hands_over_in_the_order_of_the_line, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -117,7 +117,7 @@ static void a_release_hands_over_in_the_order_of_the_line(void **state)
     live_end(live);
 }
 
-static void a_waiter_without_fence_is_handed_the_lock_without_one(void **state)
+TEST(a_waiter_without_fence_is_handed_the_lock_without_one, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -134,7 +134,7 @@ static void a_waiter_without_fence_is_handed_the_lock_without_one(void **state)
 }
 
 /* Nobody reads that inbox any more: such tickets are dropped, the next live one is served. */
-static void a_release_skips_the_dead_and_deletes_when_none_is_left(void **state)
+TEST(a_release_skips_the_dead_and_deletes_when_none_is_left, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -163,7 +163,7 @@ static void a_release_skips_the_dead_and_deletes_when_none_is_left(void **state)
 }
 
 /* Two thousand dead: one script looks at so many only, and the key is free all the same. */
-static void a_release_frees_behind_more_dead_tickets_than_it_looks_at(void **state)
+TEST(a_release_frees_behind_more_dead_tickets_than_it_looks_at, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -182,7 +182,7 @@ static void a_release_frees_behind_more_dead_tickets_than_it_looks_at(void **sta
     live_end(live);
 }
 
-static void a_quorum_waiter_gets_a_hint_and_the_key_is_deleted(void **state)
+TEST(a_quorum_waiter_gets_a_hint_and_the_key_is_deleted, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -202,7 +202,7 @@ static void a_quorum_waiter_gets_a_hint_and_the_key_is_deleted(void **state)
 }
 
 /* A hint does not end the search: who stands behind it is granted the lock. */
-static void a_hint_does_not_keep_the_lock_from_the_next_in_line(void **state)
+TEST(a_hint_does_not_keep_the_lock_from_the_next_in_line, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -222,7 +222,7 @@ static void a_hint_does_not_keep_the_lock_from_the_next_in_line(void **state)
     live_end(live);
 }
 
-static void a_release_of_what_is_not_ours_touches_no_queue(void **state)
+TEST(a_release_of_what_is_not_ours_touches_no_queue, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -283,7 +283,7 @@ static const char *const rubbish[] = {
 };
 
 /* Popped and dropped, whoever reads that inbox: nothing is granted by such a ticket. */
-static void rubbish_in_line_is_dropped_by_release_and_by_acquire(void **state)
+TEST(rubbish_in_line_is_dropped_by_release_and_by_acquire, LIVE)
 {
     struct live *live = live_of(state);
     redisContext *inbox = subscribe(live, INBOX);
@@ -336,7 +336,7 @@ static void pass_on(struct live *live, int how, dlock_lock *lock, bool served)
 
 /* So that its owner asks, with its place, while both versions are in use; and who stands behind it
  * does not wait for that. */
-static void a_ticket_of_a_later_kind_is_told_that_the_key_is_free(void **state)
+TEST(a_ticket_of_a_later_kind_is_told_that_the_key_is_free, LIVE)
 {
     struct live *live = live_of(state);
     redisContext *later = subscribe(live, OTHER_INBOX);
@@ -381,7 +381,7 @@ static void a_ticket_of_a_later_kind_is_told_that_the_key_is_free(void **state)
     live_end(live);
 }
 
-static void a_binary_ticket_is_dropped(void **state)
+TEST(a_binary_ticket_is_dropped, LIVE)
 {
     static const char member[] = "\x00\xff\r\n g\x00 7000 g";
     struct live *live = live_of(state);
@@ -396,7 +396,7 @@ static void a_binary_ticket_is_dropped(void **state)
     live_end(live);
 }
 
-static void a_queue_of_another_type_keeps_nobody_from_the_lock(void **state)
+TEST(a_queue_of_another_type_keeps_nobody_from_the_lock, LIVE)
 {
     static const char *const makers[] = {"SET {k}:queue x", "RPUSH {k}:queue x",
                                          "HSET {k}:queue x y", "SADD {k}:queue x"};
@@ -423,7 +423,7 @@ static void a_queue_of_another_type_keeps_nobody_from_the_lock(void **state)
 
 /* ---------------------------------------------------- a free key, although others stand in line */
 
-static void an_acquire_on_a_free_key_serves_who_waits_and_is_busy(void **state)
+TEST(an_acquire_on_a_free_key_serves_who_waits_and_is_busy, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -442,7 +442,7 @@ static void an_acquire_on_a_free_key_serves_who_waits_and_is_busy(void **state)
     live_end(live);
 }
 
-static void an_acquire_on_a_free_key_passes_the_dead_in_line(void **state)
+TEST(an_acquire_on_a_free_key_passes_the_dead_in_line, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -459,7 +459,7 @@ static void an_acquire_on_a_free_key_passes_the_dead_in_line(void **state)
 }
 
 /* A lock without fence that waits must not barge past who stands in line. */
-static void a_waiting_acquire_without_fence_does_not_barge(void **state)
+TEST(a_waiting_acquire_without_fence_does_not_barge, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -474,7 +474,7 @@ static void a_waiting_acquire_without_fence_does_not_barge(void **state)
 }
 
 /* This version writes no ticket, however long it waits. */
-static void a_waiter_of_this_version_leaves_no_ticket(void **state)
+TEST(a_waiter_of_this_version_leaves_no_ticket, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -488,7 +488,7 @@ static void a_waiter_of_this_version_leaves_no_ticket(void **state)
 
 /* ------------------------------------------------------------- servers that forbid, or are full */
 
-static void a_user_that_may_not_notify_still_releases(void **state)
+TEST(a_user_that_may_not_notify_still_releases, LIVE)
 {
     static const char *const rights[] = {"+@all -publish", "+@all -pubsub", "+@all resetchannels"};
     struct live *live = live_of(state);
@@ -523,7 +523,7 @@ static void a_user_that_may_not_notify_still_releases(void **state)
     live_end(live);
 }
 
-static void a_full_server_still_hands_over(void **state)
+TEST(a_full_server_still_hands_over, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -538,7 +538,7 @@ static void a_full_server_still_hands_over(void **state)
     live_end(live);
 }
 
-static void a_hand_over_that_cannot_be_numbered_frees_the_key(void **state)
+TEST(a_hand_over_that_cannot_be_numbered_frees_the_key, LIVE)
 {
     static const char *const makers[] = {"SET {k}:fence x", "RPUSH {k}:fence x"};
     struct live *live = live_of(state);
@@ -564,7 +564,7 @@ static void a_hand_over_that_cannot_be_numbered_frees_the_key(void **state)
 /* -------------------------------------------------------------------------- how long it is kept */
 
 /* A fence that lapses before the clock has come up with it would go back. */
-static void a_fence_is_kept_until_the_clock_has_passed_it_and_for_a_day(void **state)
+TEST(a_fence_is_kept_until_the_clock_has_passed_it_and_for_a_day, LIVE)
 {
     static const int64_t day = 86400000;
     static const int64_t leads[] = {0, 1, 3600000, INT64_C(3) * 86400000, INT64_C(400) * 86400000};
@@ -620,7 +620,7 @@ static const struct {
     {"extend", SCRIPT_TEXT(EXTEND), DLOCKI_LUA_EXTEND_SHA1},
 };
 
-static void a_script_is_known_by_the_sha1_in_the_header(void **state)
+TEST(a_script_is_known_by_the_sha1_in_the_header, LIVE)
 {
     struct live *live = live_of(state);
     for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
@@ -658,7 +658,7 @@ static void ask(struct live *live, const char *owner, const char *kind, const ch
 }
 
 /* A ticket once, at the end of the line; a second ask keeps its place, a lost one gets it back. */
-static void a_waiting_ask_keeps_its_place_and_refreshes_the_queue(void **state)
+TEST(a_waiting_ask_keeps_its_place_and_refreshes_the_queue, LIVE)
 {
     struct live *live = live_of(state);
     struct server *server = &live->server;
@@ -700,7 +700,7 @@ static void a_waiting_ask_keeps_its_place_and_refreshes_the_queue(void **state)
     live_end(live);
 }
 
-static void a_waiter_behind_others_refreshes_the_queue(void **state)
+TEST(a_waiter_behind_others_refreshes_the_queue, LIVE)
 {
     struct live *live = live_of(state);
     char text[160];
@@ -714,7 +714,7 @@ static void a_waiter_behind_others_refreshes_the_queue(void **state)
     live_end(live);
 }
 
-static void an_ask_that_finds_itself_first_in_line_is_granted(void **state)
+TEST(an_ask_that_finds_itself_first_in_line_is_granted, LIVE)
 {
     struct live *live = live_of(state);
     char text[160];
@@ -727,7 +727,7 @@ static void an_ask_that_finds_itself_first_in_line_is_granted(void **state)
     live_end(live);
 }
 
-static void an_ask_again_by_the_holder_tells_what_is_left_and_changes_nothing(void **state)
+TEST(an_ask_again_by_the_holder_tells_what_is_left_and_changes_nothing, LIVE)
 {
     struct live *live = live_of(state);
     char text[160];
@@ -748,7 +748,7 @@ static void an_ask_again_by_the_holder_tells_what_is_left_and_changes_nothing(vo
 }
 
 /* A quorum's ask skips the line and leaves it alone. */
-static void a_quorums_ask_passes_the_line(void **state)
+TEST(a_quorums_ask_passes_the_line, LIVE)
 {
     struct live *live = live_of(state);
     char text[160];
@@ -766,7 +766,7 @@ static void a_quorums_ask_passes_the_line(void **state)
 }
 
 /* leave: the ticket goes, whoever holds the lock. */
-static void a_leave_takes_its_ticket_off(void **state)
+TEST(a_leave_takes_its_ticket_off, LIVE)
 {
     struct live *live = live_of(state);
     server_do(&live->server, "SET k theirs");
@@ -782,7 +782,7 @@ static void a_leave_takes_its_ticket_off(void **state)
     live_end(live);
 }
 
-static void a_leave_fails_if_it_cannot_remove_its_ticket(void **state)
+TEST(a_leave_fails_if_it_cannot_remove_its_ticket, LIVE)
 {
     struct live *live = live_of(state);
     char text[256];
@@ -794,7 +794,7 @@ static void a_leave_fails_if_it_cannot_remove_its_ticket(void **state)
 }
 
 /* What release answers: 1 was ours, 4 handed over, 8 could not notify. */
-static void a_release_says_what_it_did(void **state)
+TEST(a_release_says_what_it_did, LIVE)
 {
     static const struct {
         const char *rights;
@@ -831,36 +831,5 @@ static void a_release_says_what_it_did(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(a_release_hands_over_to_a_subscribed_waiter),
-        LIVE(a_release_hands_over_in_the_order_of_the_line),
-        LIVE(a_waiter_without_fence_is_handed_the_lock_without_one),
-        LIVE(a_release_skips_the_dead_and_deletes_when_none_is_left),
-        LIVE(a_release_frees_behind_more_dead_tickets_than_it_looks_at),
-        LIVE(a_quorum_waiter_gets_a_hint_and_the_key_is_deleted),
-        LIVE(a_hint_does_not_keep_the_lock_from_the_next_in_line),
-        LIVE(a_release_of_what_is_not_ours_touches_no_queue),
-        LIVE(rubbish_in_line_is_dropped_by_release_and_by_acquire),
-        LIVE(a_ticket_of_a_later_kind_is_told_that_the_key_is_free),
-        LIVE(a_binary_ticket_is_dropped),
-        LIVE(a_queue_of_another_type_keeps_nobody_from_the_lock),
-        LIVE(an_acquire_on_a_free_key_serves_who_waits_and_is_busy),
-        LIVE(an_acquire_on_a_free_key_passes_the_dead_in_line),
-        LIVE(a_waiting_acquire_without_fence_does_not_barge),
-        LIVE(a_waiter_of_this_version_leaves_no_ticket),
-        LIVE(a_user_that_may_not_notify_still_releases),
-        LIVE(a_full_server_still_hands_over),
-        LIVE(a_hand_over_that_cannot_be_numbered_frees_the_key),
-        LIVE(a_fence_is_kept_until_the_clock_has_passed_it_and_for_a_day),
-        LIVE(a_script_is_known_by_the_sha1_in_the_header),
-        LIVE(a_waiting_ask_keeps_its_place_and_refreshes_the_queue),
-        LIVE(a_waiter_behind_others_refreshes_the_queue),
-        LIVE(an_ask_that_finds_itself_first_in_line_is_granted),
-        LIVE(an_ask_again_by_the_holder_tells_what_is_left_and_changes_nothing),
-        LIVE(a_quorums_ask_passes_the_line),
-        LIVE(a_leave_takes_its_ticket_off),
-        LIVE(a_leave_fails_if_it_cannot_remove_its_ticket),
-        LIVE(a_release_says_what_it_did),
-    };
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

@@ -73,7 +73,7 @@ static void note_loss(dlock_lock *lock, void *user)
     atomic_store(&it.left, 1);
 }
 
-static void only_the_callback_thread_runs_on_lost_and_on_event(void **state)
+TEST(only_the_callback_thread_runs_on_lost_and_on_event, LIVE_CLOSED)
 {
     dlock_config config = *patient_config();
     dlock_lock lock = DLOCK_INIT;
@@ -102,7 +102,7 @@ static void wait_for_the_test(dlock_lock *lock, void *user)
 }
 
 /* The program's loop may have to look at a flag that on_lost sets. */
-static void a_loop_is_woken_when_the_callback_thread_has_run(void **state)
+TEST(a_loop_is_woken_when_the_callback_thread_has_run, LIVE_CLOSED)
 {
     begin(state, patient_config());
     acquire_and_lose(wait_for_the_test);
@@ -165,7 +165,7 @@ static void cause_login(void)
     }
 }
 
-static void the_programs_code_has_the_programs_signal_mask(void **state)
+TEST(the_programs_code_has_the_programs_signal_mask, LIVE_CLOSED)
 {
     dlock_config config = *patient_config();
     const dlock_options renewed = {.expiry_ms = AMPLE_MS, .auto_renew = true};
@@ -183,7 +183,7 @@ static void the_programs_code_has_the_programs_signal_mask(void **state)
 }
 
 /* The callback thread has started before the program blocks SIGTERM for sigwait(). */
-static void a_signal_that_waits_for_sigwait_is_not_taken(void **state)
+TEST(a_signal_that_waits_for_sigwait_is_not_taken, LIVE_CLOSED)
 {
     const dlock_options renewed = {.expiry_ms = AMPLE_MS, .auto_renew = true, .on_lost = note_loss};
     sigset_t pending;
@@ -209,7 +209,7 @@ static void note_sigwinch_in_login(char *username, char *password, size_t size, 
 }
 
 /* Once unblocked, SIGWINCH would be discarded, and the handler of SIGUSR1 would run. */
-static void login_blocks_a_signal_just_while_it_is_pending(void **state)
+TEST(login_blocks_a_signal_just_while_it_is_pending, LIVE_CLOSED)
 {
     dlock_config config = *patient_config();
     const dlock_options renewed = {.expiry_ms = AMPLE_MS, .auto_renew = true};
@@ -272,7 +272,7 @@ static bool sleeps(pid_t pid)
     return strstr(text, ") S ") != NULL;
 }
 
-static void a_child_that_a_signal_handler_forks_leaves_the_wait(void **state)
+TEST(a_child_that_a_signal_handler_forks_leaves_the_wait, LIVE_CLOSED)
 {
     begin(state, patient_config());
     assert_yes(dlock_acquire(it.other, &it.lock, "k", NULL), &it.lock);
@@ -320,7 +320,7 @@ static void use_the_handle(dlock_lock *lock, void *user)
     stay();
 }
 
-static void a_call_waits_for_on_lost_whatever_that_does(void **state)
+TEST(a_call_waits_for_on_lost_whatever_that_does, LIVE_CLOSED)
 {
     for (int round = 0; round < 2 * WAYS; round++) {
         begin(state, patient_config());
@@ -353,7 +353,7 @@ static void acquire_again(dlock_lock *lock, void *user)
     atomic_store(&it.left, 1);
 }
 
-static void on_lost_can_use_its_handle_while_a_call_waits(void **state)
+TEST(on_lost_can_use_its_handle_while_a_call_waits, LIVE_CLOSED)
 {
     begin(state, patient_config());
     acquire_and_lose(acquire_again);
@@ -363,7 +363,7 @@ static void on_lost_can_use_its_handle_while_a_call_waits(void **state)
     end();
 }
 
-static void dropping_a_handle_cancels_the_acquire_of_its_on_lost(void **state)
+TEST(dropping_a_handle_cancels_the_acquire_of_its_on_lost, LIVE_CLOSED)
 {
     for (int ends_scope = 0; ends_scope < 2; ends_scope++) {
         begin(state, patient_config());
@@ -394,7 +394,7 @@ static void *turn_until_left(void *unused)
     return unused;
 }
 
-static void abandon_waits_for_a_done_in_another_thread(void **state)
+TEST(abandon_waits_for_a_done_in_another_thread, LIVE_CLOSED)
 {
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         pthread_t loop;
@@ -428,7 +428,7 @@ static void work_in_done(dlock_lock *lock, bool answer, void *user)
     atomic_store(&it.left, 1);
 }
 
-static void on_lost_may_abandon_a_lock_while_its_done_works(void **state)
+TEST(on_lost_may_abandon_a_lock_while_its_done_works, LIVE_CLOSED)
 {
     dlock_options options = {.expiry_ms = AMPLE_MS, .auto_renew = true};
     options.on_lost = abandon_in_on_lost;
@@ -460,7 +460,7 @@ static void close_in_on_lost(dlock_lock *lock, void *user)
 }
 
 /* A close stops the renewals, and waits for a `done` that works until its lock is lost. */
-static void on_lost_runs_while_a_close_waits(void **state)
+TEST(on_lost_runs_while_a_close_waits, LIVE_CLOSED)
 {
     const dlock_options options = {
         .expiry_ms = 6 * SHORT_MS, .auto_renew = true, .on_lost = note_loss};
@@ -494,7 +494,7 @@ static bool close_in_each(const dlock_listing *listing, void *user)
     return dlock_inspect(it.live->factory, "k", 0, NULL, NULL);   /* it is still open */
 }
 
-static void a_listing_finishes_the_close_that_its_callback_asks_for(void **state)
+TEST(a_listing_finishes_the_close_that_its_callback_asks_for, LIVE_CLOSED)
 {
     begin(state, patient_config());
     assert_yes(dlock_acquire(it.live->factory, &it.lock, "k", NULL), &it.lock);
@@ -506,20 +506,5 @@ static void a_listing_finishes_the_close_that_its_callback_asks_for(void **state
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE_CLOSED(a_call_waits_for_on_lost_whatever_that_does),
-        LIVE_CLOSED(only_the_callback_thread_runs_on_lost_and_on_event),
-        LIVE_CLOSED(a_loop_is_woken_when_the_callback_thread_has_run),
-        LIVE_CLOSED(the_programs_code_has_the_programs_signal_mask),
-        LIVE_CLOSED(a_signal_that_waits_for_sigwait_is_not_taken),
-        LIVE_CLOSED(login_blocks_a_signal_just_while_it_is_pending),
-        LIVE_CLOSED(a_child_that_a_signal_handler_forks_leaves_the_wait),
-        LIVE_CLOSED(on_lost_can_use_its_handle_while_a_call_waits),
-        LIVE_CLOSED(dropping_a_handle_cancels_the_acquire_of_its_on_lost),
-        LIVE_CLOSED(abandon_waits_for_a_done_in_another_thread),
-        LIVE_CLOSED(on_lost_may_abandon_a_lock_while_its_done_works),
-        LIVE_CLOSED(on_lost_runs_while_a_close_waits),
-        LIVE_CLOSED(a_listing_finishes_the_close_that_its_callback_asks_for),
-    };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 4);
+    return run_side_by_side(4);
 }

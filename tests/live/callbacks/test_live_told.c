@@ -100,7 +100,7 @@ static void give_all_back(dlock_lock *kept, int count)
 }
 
 /* One lock is taken away, and the program stops what it did with it, which takes long. */
-static void a_slow_on_lost_costs_no_other_lease(void **state)
+TEST(a_slow_on_lost_costs_no_other_lease, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct gate, gate);
@@ -147,7 +147,7 @@ static void *take_slow(void *argument)
 
 /* One thread's call tells an event, and that takes longer than its lease and everybody else's. What
  * is renewed is ours when the call returns at last; what is not, is not. */
-static void a_slow_on_event_costs_nobody_else_a_lease(void **state)
+TEST(a_slow_on_event_costs_nobody_else_a_lease, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     static struct gate gates[2]; /* what is left to be told of one round is told in the next */
@@ -195,7 +195,7 @@ static void *loop(void *argument)
 
 /* A factory with a thread that renews, and with an event loop in whose `done` the program works. An
  * answer that has to wait for that is still true, since that lock is renewed, too. */
-static void a_slow_done_costs_nobody_a_lease(void **state)
+TEST(a_slow_done_costs_nobody_a_lease, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct gate, gate);
@@ -268,7 +268,7 @@ static void talk_in_event(const dlock_event *event, void *user)
 }
 
 /* In whichever thread: it does not spin, and everybody keeps what he has. */
-static void a_loop_inside_a_callback_is_as_good_as_any(void **state)
+TEST(a_loop_inside_a_callback_is_as_good_as_any, LIVE_CLOSED)
 {
     static const dlock_options renewed = {.expiry_ms = EXPIRY, .auto_renew = true};
     struct live *live = live_of(state);
@@ -320,7 +320,7 @@ static void talk_until_told(const dlock_event *event, void *user)
 
 /* Two loops look at one descriptor, of which one is a dialog inside of on_event, and may read what
  * the other one waits for. That one is told all the same. */
-static void a_loop_is_told_beside_a_dialog_in_another_thread(void **state)
+TEST(a_loop_is_told_beside_a_dialog_in_another_thread, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct looper, looper);
@@ -396,7 +396,7 @@ static void *work(void *argument)
 
 /* Eight threads have locks of their own, and two wait in vain for that of another program. None of
  * them writes everybody's log. */
-static void nobody_writes_everybodys_log(void **state)
+TEST(nobody_writes_everybodys_log, LIVE_CLOSED)
 {
     enum { WORKERS = 10, WAITERS = 2 };
     struct live *live = live_of(state);
@@ -455,7 +455,7 @@ static void close_and_look(struct live *live, struct gate *gate)
     assert_int_equal(atomic_load(&gate->entered), atomic_load(&gate->left));
 }
 
-static void close_waits_for_an_on_lost(void **state)
+TEST(close_waits_for_an_on_lost, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct gate, gate);
@@ -475,7 +475,7 @@ static void close_waits_for_an_on_lost(void **state)
     assert_int_equal(server_integer(&live->server, "EXISTS k0 k1 k2"), 0);
 }
 
-static void close_waits_for_an_on_event(void **state)
+TEST(close_waits_for_an_on_event, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct gate, gate);
@@ -508,7 +508,7 @@ static void hear(dlock_lock *lock, bool answer, void *user)
     atomic_fetch_add(&hearing->count, 1);
 }
 
-static void close_says_what_is_so_behind_a_slow_callback(void **state)
+TEST(close_says_what_is_so_behind_a_slow_callback, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct gate, gate);
@@ -613,7 +613,7 @@ static void widen_connections(void)
 }
 
 /* All their locks are given back to a loop that is busy with something else. */
-static void a_loop_that_was_busy_is_woken_for_all(void **state)
+TEST(a_loop_that_was_busy_is_woken_for_all, LIVE_CLOSED)
 {
     static const dlock_options waits = {.expiry_ms = 600000, .wait_ms = 600000};
     struct live *live = live_of(state);
@@ -662,7 +662,7 @@ static void count_releases(const dlock_event *event, void *user)
     atomic_fetch_add((atomic_int *)user, event->kind == DLOCK_EVENT_RELEASED ? 1 : 0);
 }
 
-static void a_loop_is_woken_for_what_is_untold(void **state)
+TEST(a_loop_is_woken_for_what_is_untold, LIVE_CLOSED)
 {
     enum { BACKLOG = 60, ROUNDS = 5 };
     struct live *live = live_of(state);
@@ -729,7 +729,7 @@ static void take_a_while(dlock_lock *lock, bool answer, void *user)
     tell(lock, answer, &row->told);
 }
 
-static void a_loop_is_woken_for_each_of_many_slow_answers(void **state)
+TEST(a_loop_is_woken_for_each_of_many_slow_answers, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     struct edges edges;
@@ -752,19 +752,5 @@ static void a_loop_is_woken_for_each_of_many_slow_answers(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE_CLOSED(a_slow_on_lost_costs_no_other_lease),
-        LIVE_CLOSED(a_slow_on_event_costs_nobody_else_a_lease),
-        LIVE_CLOSED(a_slow_done_costs_nobody_a_lease),
-        LIVE_CLOSED(a_loop_inside_a_callback_is_as_good_as_any),
-        LIVE_CLOSED(a_loop_is_told_beside_a_dialog_in_another_thread),
-        LIVE_CLOSED(nobody_writes_everybodys_log),
-        LIVE_CLOSED(close_waits_for_an_on_lost),
-        LIVE_CLOSED(close_waits_for_an_on_event),
-        LIVE_CLOSED(close_says_what_is_so_behind_a_slow_callback),
-        LIVE_CLOSED(a_loop_that_was_busy_is_woken_for_all),
-        LIVE_CLOSED(a_loop_is_woken_for_what_is_untold),
-        LIVE_CLOSED(a_loop_is_woken_for_each_of_many_slow_answers),
-    };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 4);
+    return run_side_by_side(4);
 }

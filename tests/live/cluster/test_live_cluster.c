@@ -44,7 +44,7 @@ static int end(void **state)
     return 0;
 }
 
-#define CLUSTERED(test) cmocka_unit_test_teardown(test, end)
+#define CLUSTERED NULL, end
 
 static const char *reply_of(int node, const char *command)
 {
@@ -90,9 +90,8 @@ static void use_keys(dlock_factory *user)
     }
 }
 
-static void all_calls_work_with_a_cluster_url_and_with_a_plain_one(void **state)
+TEST(all_calls_work_with_a_cluster_url_and_with_a_plain_one, CLUSTERED)
 {
-    (void)state;
     char text[4096];
     dlock_info info;
     begin((struct nodes_plan){0});
@@ -112,9 +111,8 @@ static void all_calls_work_with_a_cluster_url_and_with_a_plain_one(void **state)
     assert_int_equal(stats_of(other).handed_over, 1);
 }
 
-static void tls_and_the_password_go_to_every_node(void **state)
+TEST(tls_and_the_password_go_to_every_node, CLUSTERED)
 {
-    (void)state;
     begin((struct nodes_plan){.tls = true, .password = "secret"});
     use_keys(other);
     hold_and_queue(&once);
@@ -125,9 +123,8 @@ static void tls_and_the_password_go_to_every_node(void **state)
     assert_no(dlock_acquire(other, &lock, "k", &once), &lock, DLOCK_REFUSED);
 }
 
-static void nodes_may_hide_their_endpoints_and_their_map(void **state)
+TEST(nodes_may_hide_their_endpoints_and_their_map, CLUSTERED)
 {
-    (void)state;
     begin((struct nodes_plan){.settings = "cluster-preferred-endpoint-type unknown-endpoint"});
     use_keys(factory);
     for (int i = 0; i < nodes.count; i++) {
@@ -136,9 +133,8 @@ static void nodes_may_hide_their_endpoints_and_their_map(void **state)
     use_keys(other);
 }
 
-static void a_lock_is_extended_and_released_while_its_keys_are_on_two_masters(void **state)
+TEST(a_lock_is_extended_and_released_while_its_keys_are_on_two_masters, CLUSTERED)
 {
-    (void)state;
     static const char *const keys[] = {"k", "{k}:label", "{k}:queue"};
     begin((struct nodes_plan){0});
     hold_and_queue(&(dlock_options){.expiry_ms = LONG_MS, .label = "mine"});
@@ -153,9 +149,8 @@ static void a_lock_is_extended_and_released_while_its_keys_are_on_two_masters(vo
     check_waiter_holds(TARGET, fence);
 }
 
-static void the_renewal_thread_follows_the_slot_and_hears_of_a_break_there(void **state)
+TEST(the_renewal_thread_follows_the_slot_and_hears_of_a_break_there, CLUSTERED)
 {
-    (void)state;
     static struct losses losses;
     dlock_options options = {
         .expiry_ms = 15000, .auto_renew = true, .on_lost = count_loss, .user = &losses};
@@ -170,9 +165,8 @@ static void the_renewal_thread_follows_the_slot_and_hears_of_a_break_there(void 
     await(&losses.count, 1);
 }
 
-static void a_sharers_extend_waits_until_the_slot_has_moved(void **state)
+TEST(a_sharers_extend_waits_until_the_slot_has_moved, CLUSTERED)
 {
-    (void)state;
     static struct told told;
     begin((struct nodes_plan){0});
     hold_and_queue(&(dlock_options){.expiry_ms = LONG_MS, .holders = DLOCK_SHARED});
@@ -189,9 +183,8 @@ static void a_sharers_extend_waits_until_the_slot_has_moved(void **state)
     hand_over_at(TARGET);
 }
 
-static void a_lock_survives_its_master_even_if_the_url_names_no_other_node(void **state)
+TEST(a_lock_survives_its_master_even_if_the_url_names_no_other_node, CLUSTERED)
 {
-    (void)state;
     char url[64];
     begin((struct nodes_plan){0});
     (void)snprintf(url, sizeof url, "redis+cluster://127.0.0.1:%d", nodes.members[HOME].port);
@@ -216,9 +209,8 @@ static void fail_over(void)
     } while (nodes_await(&nodes, SLOT, HOME, 10000) != HEIR);
 }
 
-static void a_lock_survives_a_planned_failover_and_the_removal_of_the_old_master(void **state)
+TEST(a_lock_survives_a_planned_failover_and_the_removal_of_the_old_master, CLUSTERED)
 {
-    (void)state;
     begin((struct nodes_plan){0});
     hold_and_queue(&once);
     fail_over();
@@ -264,9 +256,8 @@ static void await_rounds(void)
     }
 }
 
-static void threads_exclude_each_other_through_a_failover_and_moves(void **state)
+TEST(threads_exclude_each_other_through_a_failover_and_moves, CLUSTERED)
 {
-    (void)state;
     pthread_t workers[WORKERS];
     bool moved = true;
     begin((struct nodes_plan){0});
@@ -294,16 +285,5 @@ static void threads_exclude_each_other_through_a_failover_and_moves(void **state
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CLUSTERED(all_calls_work_with_a_cluster_url_and_with_a_plain_one),
-        CLUSTERED(tls_and_the_password_go_to_every_node),
-        CLUSTERED(nodes_may_hide_their_endpoints_and_their_map),
-        CLUSTERED(a_lock_is_extended_and_released_while_its_keys_are_on_two_masters),
-        CLUSTERED(the_renewal_thread_follows_the_slot_and_hears_of_a_break_there),
-        CLUSTERED(a_sharers_extend_waits_until_the_slot_has_moved),
-        CLUSTERED(a_lock_survives_its_master_even_if_the_url_names_no_other_node),
-        CLUSTERED(a_lock_survives_a_planned_failover_and_the_removal_of_the_old_master),
-        CLUSTERED(threads_exclude_each_other_through_a_failover_and_moves),
-    };
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

@@ -73,7 +73,7 @@ static void server_settled(struct live *live)
 
 /* ------------------------------------------------------------------------------ replies lost */
 
-static void a_lost_reply_with_no_attempt_left_is_unreachable_and_undone(void **state)
+TEST(a_lost_reply_with_no_attempt_left_is_unreachable_and_undone, LIVE)
 {
     static const enum proxy_fault faults[] = {PROXY_SWALLOW, PROXY_HANG_UP};
     struct live *live = live_of(state);
@@ -101,7 +101,7 @@ static void a_lost_reply_with_no_attempt_left_is_unreachable_and_undone(void **s
     live_end(live);
 }
 
-static void a_lost_reply_is_undone_by_a_call_on_another_key_or_by_close(void **state)
+TEST(a_lost_reply_is_undone_by_a_call_on_another_key_or_by_close, LIVE)
 {
     struct live *live = live_of(state);
     for (int by_close = 0; by_close < 2; by_close++) {
@@ -129,7 +129,7 @@ static void a_lost_reply_is_undone_by_a_call_on_another_key_or_by_close(void **s
 
 /* Cut off, the same owner asks again: the lease that runs is the first one, and so is the fence.
  * Timed out, what it may have got is undone first, and another owner asks. */
-static void a_lost_reply_with_attempts_left_is_asked_again(void **state)
+TEST(a_lost_reply_with_attempts_left_is_asked_again, LIVE)
 {
     static const struct {
         enum proxy_fault fault;
@@ -168,7 +168,7 @@ static void a_lost_reply_with_attempts_left_is_asked_again(void **state)
     live_end(live);
 }
 
-static void an_extend_or_a_release_whose_reply_was_lost_is_sent_again(void **state)
+TEST(an_extend_or_a_release_whose_reply_was_lost_is_sent_again, LIVE)
 {
     static const enum proxy_fault faults[] = {PROXY_SWALLOW, PROXY_HANG_UP};
     struct live *live = live_of(state);
@@ -192,7 +192,7 @@ static void an_extend_or_a_release_whose_reply_was_lost_is_sent_again(void **sta
 }
 
 /* As above, but by the time the retry is answered our lease has run out and another holds it. */
-static void a_release_whose_retry_came_too_late_is_unreachable_and_theirs_is_untouched(void **state)
+TEST(a_release_whose_retry_came_too_late_is_unreachable_and_theirs_is_untouched, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -214,7 +214,7 @@ static void a_release_whose_retry_came_too_late_is_unreachable_and_theirs_is_unt
     live_end(live);
 }
 
-static void a_release_that_nobody_answers_is_unreachable_and_can_be_called_again(void **state)
+TEST(a_release_that_nobody_answers_is_unreachable_and_can_be_called_again, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -239,7 +239,7 @@ static void a_release_that_nobody_answers_is_unreachable_and_can_be_called_again
 /* ------------------------------------------------------------------------ a server that stopped */
 
 /* Without an undo, closing the connection is not enough: the request is obeyed afterwards. */
-static void control_a_stopped_server_keeps_a_request_and_leaves_an_orphan(void **state)
+TEST(control_a_stopped_server_keeps_a_request_and_leaves_an_orphan, LIVE)
 {
     struct live *live = live_of(state);
     int orphans = 0;
@@ -262,7 +262,7 @@ static void control_a_stopped_server_keeps_a_request_and_leaves_an_orphan(void *
 }
 
 /* The next call on the same key gets it, with one attempt: its own orphan was taken away first. */
-static void no_orphan_is_left_when_a_stopped_server_goes_on_and_we_call_again(void **state)
+TEST(no_orphan_is_left_when_a_stopped_server_goes_on_and_we_call_again, LIVE)
 {
     struct live *live = live_of(state);
     char key[32];
@@ -295,7 +295,7 @@ static void no_orphan_is_left_when_a_stopped_server_goes_on_and_we_call_again(vo
     live_end(live);
 }
 
-static void no_orphan_is_left_when_a_stopped_server_goes_on_and_we_close(void **state)
+TEST(no_orphan_is_left_when_a_stopped_server_goes_on_and_we_close, LIVE)
 {
     struct live *live = live_of(state);
     int executed = 0;
@@ -321,7 +321,7 @@ static void no_orphan_is_left_when_a_stopped_server_goes_on_and_we_close(void **
 
 /* Close may have to give up before the server goes on: the undo is in its socket by then, and
  * must do without an answer, so also where the server has not yet met the script. */
-static void close_is_bounded_while_the_server_is_stopped_and_leaves_no_orphan(void **state)
+TEST(close_is_bounded_while_the_server_is_stopped_and_leaves_no_orphan, LIVE)
 {
     struct live *live = live_of(state);
     for (int i = 0; i < 6; i++) {
@@ -358,7 +358,7 @@ static void close_is_bounded_while_the_server_is_stopped_and_leaves_no_orphan(vo
 }
 
 /* The caller's own bound ends first: its answer is on time, the undo goes on behind it. */
-static void an_answer_is_on_time_while_an_undo_is_due(void **state)
+TEST(an_answer_is_on_time_while_an_undo_is_due, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -380,7 +380,7 @@ static void an_answer_is_on_time_while_an_undo_is_due(void **state)
 }
 
 /* Sixty-four debts fit. With the table full nothing is sent; when they are paid, all is well. */
-static void a_full_table_of_debts_sends_nothing_new(void **state)
+TEST(a_full_table_of_debts_sends_nothing_new, LIVE)
 {
     enum { DEBTS = 64, MORE = 4 };
     struct live *live = live_of(state);
@@ -426,7 +426,7 @@ static void a_full_table_of_debts_sends_nothing_new(void **state)
 
 /* --------------------------------------------------------------------------- bytes, connections */
 
-static void a_silent_server_is_unreachable_when_the_command_times_out(void **state)
+TEST(a_silent_server_is_unreachable_when_the_command_times_out, LIVE)
 {
     static const struct {
         enum proxy_fault fault;
@@ -464,7 +464,7 @@ static void a_silent_server_is_unreachable_when_the_command_times_out(void **sta
     live_end(live);
 }
 
-static void a_dripping_reply_is_read_and_does_not_stretch_the_bound(void **state)
+TEST(a_dripping_reply_is_read_and_does_not_stretch_the_bound, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -497,7 +497,7 @@ static void a_dripping_reply_is_read_and_does_not_stretch_the_bound(void **state
 }
 
 /* The connection ends after every number of bytes of the reply; then with no attempt left. */
-static void a_reply_cut_at_any_byte_is_an_unknown_outcome(void **state)
+TEST(a_reply_cut_at_any_byte_is_an_unknown_outcome, LIVE)
 {
     struct live *live = live_of(state);
     for (int cut = 0; cut < 48; cut += cut < 12 ? 1 : 5) {
@@ -527,7 +527,7 @@ static void a_reply_cut_at_any_byte_is_an_unknown_outcome(void **state)
     live_end(live);
 }
 
-static void a_request_cut_at_any_byte_is_undone_or_never_done(void **state)
+TEST(a_request_cut_at_any_byte_is_undone_or_never_done, LIVE)
 {
     struct live *live = live_of(state);
     for (int fresh = 0; fresh < 2; fresh++) {
@@ -562,7 +562,7 @@ static void a_request_cut_at_any_byte_is_undone_or_never_done(void **state)
     live_end(live);
 }
 
-static void two_replies_for_one_command_are_a_broken_protocol(void **state)
+TEST(two_replies_for_one_command_are_a_broken_protocol, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -578,7 +578,7 @@ static void two_replies_for_one_command_are_a_broken_protocol(void **state)
 }
 
 /* Bytes that nobody asked for are noticed before the next command is sent behind them. */
-static void unasked_bytes_replace_a_quiet_connection(void **state)
+TEST(unasked_bytes_replace_a_quiet_connection, LIVE)
 {
     static const char *const unasked[] = {":1\r\n", "+PONG\r\n", "*4\r\n:1\r\n", "rubbish"};
     struct live *live = live_of(state);
@@ -600,7 +600,7 @@ static void unasked_bytes_replace_a_quiet_connection(void **state)
 }
 
 /* Whatever is no answer of a Redis, on a connection's first command. */
-static void rubbish_is_a_broken_protocol_within_the_bounds(void **state)
+TEST(rubbish_is_a_broken_protocol_within_the_bounds, LIVE)
 {
     static char zeros[4096];
     static char letters[4096];
@@ -667,7 +667,7 @@ static void rubbish_is_a_broken_protocol_within_the_bounds(void **state)
 }
 
 /* An error may quote what was sent, be a megabyte long or try to write on a terminal. */
-static void an_error_text_of_a_server_gives_nothing_away(void **state)
+TEST(an_error_text_of_a_server_gives_nothing_away, LIVE)
 {
     static char large[60000];
     static const struct {
@@ -700,7 +700,7 @@ static void an_error_text_of_a_server_gives_nothing_away(void **state)
 
 /* ---------------------------------------------------------------------- nobody, or nothing left */
 
-static void a_port_or_socket_without_a_server_is_unreachable_at_once(void **state)
+TEST(a_port_or_socket_without_a_server_is_unreachable_at_once, LIVE)
 {
     struct live *live = live_of(state);
     char url[128];
@@ -733,7 +733,7 @@ static void a_port_or_socket_without_a_server_is_unreachable_at_once(void **stat
 }
 
 /* Pauses grow: an hour of this must not be a flood, nor a busy loop. */
-static void attempts_at_a_dead_server_are_paced_and_cost_little(void **state)
+TEST(attempts_at_a_dead_server_are_paced_and_cost_little, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -751,7 +751,7 @@ static void attempts_at_a_dead_server_are_paced_and_cost_little(void **state)
 }
 
 /* A port whose queue of connections is full drops what comes: a black hole. */
-static void a_black_hole_is_unreachable_when_the_connect_times_out(void **state)
+TEST(a_black_hole_is_unreachable_when_the_connect_times_out, LIVE)
 {
     enum { CALLERS = 8 };
     struct live *live = live_of(state);
@@ -785,7 +785,7 @@ static void a_black_hole_is_unreachable_when_the_connect_times_out(void **state)
     live_end(live);
 }
 
-static void without_a_descriptor_left_it_is_unreachable_and_nothing_leaks(void **state)
+TEST(without_a_descriptor_left_it_is_unreachable_and_nothing_leaks, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -856,14 +856,14 @@ static int wait_in_a_sandbox(void *argument)
 }
 
 /* It has its connection, and may not even poll it. */
-static void a_process_in_a_sandbox_keeps_its_locks_and_does_not_spin(void **state)
+TEST(a_process_in_a_sandbox_keeps_its_locks_and_does_not_spin, LIVE)
 {
     struct live *live = live_of(state);
     assert_int_equal(child_wait(child_start(wait_in_a_sandbox, &live->server)), 0);
     live_end(live);
 }
 
-static void a_factory_takes_few_descriptors_and_returns_them(void **state)
+TEST(a_factory_takes_few_descriptors_and_returns_them, LIVE)
 {
     struct live *live = live_of(state);
     live_end(live);
@@ -889,7 +889,7 @@ static void a_factory_takes_few_descriptors_and_returns_them(void **state)
 
 /* ------------------------------------------------------------------------------------ fail_open */
 
-static void fail_open_counts_as_acquired_only_when_nobody_could_tell(void **state)
+TEST(fail_open_counts_as_acquired_only_when_nobody_could_tell, LIVE)
 {
     struct live *live = live_of(state);
     dlock_options open_too = {.fail_open = true};
@@ -930,34 +930,5 @@ static void fail_open_counts_as_acquired_only_when_nobody_could_tell(void **stat
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(a_lost_reply_with_no_attempt_left_is_unreachable_and_undone),
-        LIVE(a_lost_reply_is_undone_by_a_call_on_another_key_or_by_close),
-        LIVE(a_lost_reply_with_attempts_left_is_asked_again),
-        LIVE(an_extend_or_a_release_whose_reply_was_lost_is_sent_again),
-        LIVE(a_release_whose_retry_came_too_late_is_unreachable_and_theirs_is_untouched),
-        LIVE(a_release_that_nobody_answers_is_unreachable_and_can_be_called_again),
-        LIVE(control_a_stopped_server_keeps_a_request_and_leaves_an_orphan),
-        LIVE(no_orphan_is_left_when_a_stopped_server_goes_on_and_we_call_again),
-        LIVE(no_orphan_is_left_when_a_stopped_server_goes_on_and_we_close),
-        LIVE(close_is_bounded_while_the_server_is_stopped_and_leaves_no_orphan),
-        LIVE(an_answer_is_on_time_while_an_undo_is_due),
-        LIVE(a_full_table_of_debts_sends_nothing_new),
-        LIVE(a_silent_server_is_unreachable_when_the_command_times_out),
-        LIVE(a_dripping_reply_is_read_and_does_not_stretch_the_bound),
-        LIVE(a_reply_cut_at_any_byte_is_an_unknown_outcome),
-        LIVE(a_request_cut_at_any_byte_is_undone_or_never_done),
-        LIVE(two_replies_for_one_command_are_a_broken_protocol),
-        LIVE(unasked_bytes_replace_a_quiet_connection),
-        LIVE(rubbish_is_a_broken_protocol_within_the_bounds),
-        LIVE(an_error_text_of_a_server_gives_nothing_away),
-        LIVE(a_port_or_socket_without_a_server_is_unreachable_at_once),
-        LIVE(attempts_at_a_dead_server_are_paced_and_cost_little),
-        LIVE(a_black_hole_is_unreachable_when_the_connect_times_out),
-        LIVE(without_a_descriptor_left_it_is_unreachable_and_nothing_leaks),
-        LIVE(a_process_in_a_sandbox_keeps_its_locks_and_does_not_spin),
-        LIVE(a_factory_takes_few_descriptors_and_returns_them),
-        LIVE(fail_open_counts_as_acquired_only_when_nobody_could_tell),
-    };
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

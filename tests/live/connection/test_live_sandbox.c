@@ -76,7 +76,7 @@ static int lacks_eventfd(void *url)
     return 0;
 }
 
-static void everything_works_without_eventfd(void **state)
+TEST(everything_works_without_eventfd, LIVE)
 {
     in_sandboxes(state, lacks_eventfd);
 }
@@ -95,7 +95,7 @@ static int lacks_wakers(void *url)
     return 0;
 }
 
-static void open_names_the_calls_that_it_needs(void **state)
+TEST(open_names_the_calls_that_it_needs, LIVE)
 {
     in_sandboxes(state, lacks_wakers);
 }
@@ -120,7 +120,7 @@ static int lacks_loop_call(void *url)
     return 0;
 }
 
-static void without_epoll_or_timerfd_blocking_calls_work_and_dlock_fd_sets_errno(void **state)
+TEST(without_epoll_or_timerfd_blocking_calls_work_and_dlock_fd_sets_errno, LIVE)
 {
     static const unsigned calls[] = {SYS_epoll_create1, SYS_epoll_ctl, SYS_timerfd_create};
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
@@ -139,7 +139,7 @@ static int lacks_host_name(void *url)
     return 0;
 }
 
-static void without_uname_the_name_has_no_host(void **state)
+TEST(without_uname_the_name_has_no_host, LIVE)
 {
     in_sandboxes(state, lacks_host_name);
 }
@@ -159,19 +159,12 @@ static int lacks_threads(void *url)
     _exit(0);   /* the leak check of ASan would need clone */
 }
 
-static void without_threads_only_auto_renew_fails(void **state)
+TEST(without_threads_only_auto_renew_fails, LIVE)
 {
     in_sandboxes(state, lacks_threads);
 }
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(everything_works_without_eventfd),
-        LIVE(open_names_the_calls_that_it_needs),
-        LIVE(without_epoll_or_timerfd_blocking_calls_work_and_dlock_fd_sets_errno),
-        LIVE(without_uname_the_name_has_no_host),
-        LIVE(without_threads_only_auto_renew_fails),
-    };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 3);
+    return run_side_by_side(3);
 }

@@ -59,7 +59,7 @@ static void cycle(struct live *live, const char *url, const dlock_config *config
     assert_gone(&live->server, "k");
 }
 
-static void a_server_is_reached_by_unix_tcp_ipv6_and_name(void **state)
+TEST(a_server_is_reached_by_unix_tcp_ipv6_and_name, LIVE)
 {
     static const char *const forms[][2] = {{"redis://127.0.0.1:", ""},
                                            {"redis://localhost:", "/0"},
@@ -84,7 +84,7 @@ static void a_server_is_reached_by_unix_tcp_ipv6_and_name(void **state)
 }
 
 /* Where localhost is two addresses the first, ::1, refuses: the server listens on the other. */
-static void the_next_address_of_a_name_is_tried_when_the_first_refuses(void **state)
+TEST(the_next_address_of_a_name_is_tried_when_the_first_refuses, LIVE)
 {
     static const char *const bind_one[] = {"--bind", "127.0.0.1", NULL};
     struct live *live = live_of(state);
@@ -100,7 +100,7 @@ static void the_next_address_of_a_name_is_tried_when_the_first_refuses(void **st
     live_end(live);
 }
 
-static void a_database_number_chooses_where_the_key_lies(void **state)
+TEST(a_database_number_chooses_where_the_key_lies, LIVE)
 {
     struct live *live = live_of(state);
     char url[SERVER_URL_MAX + 16];
@@ -131,7 +131,7 @@ static void a_database_number_chooses_where_the_key_lies(void **state)
     live_end(live);
 }
 
-static void a_client_name_is_seen_by_the_operator(void **state)
+TEST(a_client_name_is_seen_by_the_operator, LIVE)
 {
     struct live *live = live_of(state);
     dlock_config config = {.client_name = "billing-7"};
@@ -151,7 +151,7 @@ static void a_client_name_is_seen_by_the_operator(void **state)
 
 /* ------------------------------------------------------------------------- passwords and rights */
 
-static void a_password_is_taken_from_the_url_or_the_config(void **state)
+TEST(a_password_is_taken_from_the_url_or_the_config, LIVE)
 {
     static const char *const options[] = {"--requirepass", "p@ss:w/%d 1", "--user", "alice", "on",
                                           ">s3cret",       "~*",          "&*",     "+@all", NULL};
@@ -183,7 +183,7 @@ static void a_password_is_taken_from_the_url_or_the_config(void **state)
 }
 
 /* Everything that no patience can cure, and nothing that was granted by the way stays behind. */
-static void a_definite_refusal_is_told_once_and_gives_nothing_away(void **state)
+TEST(a_definite_refusal_is_told_once_and_gives_nothing_away, LIVE)
 {
     static const char *const with_password[] = {"--requirepass", "sekret-right", NULL};
     static const struct {
@@ -226,7 +226,7 @@ static void a_definite_refusal_is_told_once_and_gives_nothing_away(void **state)
     live_end(live);
 }
 
-static void a_password_set_while_we_are_connected_is_met_at_the_next_connection(void **state)
+TEST(a_password_set_while_we_are_connected_is_met_at_the_next_connection, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -245,7 +245,7 @@ static void a_password_set_while_we_are_connected_is_met_at_the_next_connection(
 }
 
 /* Rights taken from a user; `why` of it is REFUSED after one try. */
-static void a_user_without_the_rights_is_refused_once(void **state)
+TEST(a_user_without_the_rights_is_refused_once, LIVE)
 {
     static const struct {
         const char *rights;
@@ -286,7 +286,7 @@ static void a_user_without_the_rights_is_refused_once(void **state)
 }
 
 /* A free lock can be had without GET. What nobody may look at is not lost: it still stands. */
-static void a_user_that_may_not_see_the_holder_is_refused_and_not_told_of_a_loss(void **state)
+TEST(a_user_that_may_not_see_the_holder_is_refused_and_not_told_of_a_loss, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -304,7 +304,7 @@ static void a_user_that_may_not_see_the_holder_is_refused_and_not_told_of_a_loss
     live_end(live);
 }
 
-static void a_key_outside_the_users_patterns_is_refused(void **state)
+TEST(a_key_outside_the_users_patterns_is_refused, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -320,7 +320,7 @@ static void a_key_outside_the_users_patterns_is_refused(void **state)
 }
 
 /* What `~mine:*` leaves out stands beside it, and begins with a brace: the text shows that. */
-static void rights_that_leave_out_a_helper_key_are_told_which(void **state)
+TEST(rights_that_leave_out_a_helper_key_are_told_which, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -338,7 +338,7 @@ static void rights_that_leave_out_a_helper_key_are_told_which(void **state)
 }
 
 /* As if there were no such commands: with a fence, and with patience. */
-static void a_server_whose_scripts_are_renamed_is_refused(void **state)
+TEST(a_server_whose_scripts_are_renamed_is_refused, LIVE)
 {
     static const char *const renamed[] = {"--rename-command", "EVAL", "",  "--rename-command",
                                           "EVALSHA",          "",     NULL};
@@ -356,7 +356,7 @@ static void a_server_whose_scripts_are_renamed_is_refused(void **state)
 
 /* A plain SET would do, but not the release: better no lock than one that nobody can give back.
  * -@string denies DELEX and DELIFEQ, with which newer servers can release. */
-static void where_scripts_are_forbidden_a_lock_without_fence_is_refused_too(void **state)
+TEST(where_scripts_are_forbidden_a_lock_without_fence_is_refused_too, LIVE)
 {
     static const char *const renamed[] = {"--rename-command", "EVAL", "",  "--rename-command",
                                           "EVALSHA",          "",     NULL};
@@ -402,7 +402,7 @@ static void documented_rights(char *command, size_t size)
 }
 
 /* The rights that the page promises to be enough are enough. */
-static void the_documented_rights_are_enough(void **state)
+TEST(the_documented_rights_are_enough, LIVE)
 {
     struct live *live = live_of(state);
     dlock_config config = {.client_name = "locker"};
@@ -454,7 +454,7 @@ static const struct trouble troubles[] = {
 };
 
 /* Every way to ask: one attempt, several, plain; none is BUSY, none gets through, none stays. */
-static void a_server_that_says_later_is_unreachable_within_the_bounds(void **state)
+TEST(a_server_that_says_later_is_unreachable_within_the_bounds, LIVE)
 {
     static const struct {
         dlock_options options;
@@ -484,7 +484,7 @@ static void a_server_that_says_later_is_unreachable_within_the_bounds(void **sta
     live_end(live);
 }
 
-static void a_waiter_is_in_when_the_server_stops_saying_later(void **state)
+TEST(a_waiter_is_in_when_the_server_stops_saying_later, LIVE)
 {
     struct live *live = live_of(state);
     dlock_options waits = {.wait_ms = 20000};
@@ -505,7 +505,7 @@ static void a_waiter_is_in_when_the_server_stops_saying_later(void **state)
     live_end(live);
 }
 
-static void a_held_lock_under_a_server_that_says_later(void **state)
+TEST(a_held_lock_under_a_server_that_says_later, LIVE)
 {
     struct live *live = live_of(state);
     warm_up(live);
@@ -541,7 +541,7 @@ static void a_held_lock_under_a_server_that_says_later(void **state)
 }
 
 /* A release that failed is a debt: a call on another key pays it, and so does close. */
-static void a_failed_release_is_paid_by_later_calls_or_by_close(void **state)
+TEST(a_failed_release_is_paid_by_later_calls_or_by_close, LIVE)
 {
     struct live *live = live_of(state);
     for (int by_close = 0; by_close < 2; by_close++) {
@@ -567,7 +567,7 @@ static void a_failed_release_is_paid_by_later_calls_or_by_close(void **state)
 }
 
 /* MISCONF: a snapshot fails because its directory is gone. */
-static void a_server_that_cannot_save_is_unreachable_not_busy(void **state)
+TEST(a_server_that_cannot_save_is_unreachable_not_busy, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -596,7 +596,7 @@ static void a_server_that_cannot_save_is_unreachable_not_busy(void **state)
     live_end(live);
 }
 
-static void a_replica_that_lost_its_master_is_unreachable_or_refused_never_busy(void **state)
+TEST(a_replica_that_lost_its_master_is_unreachable_or_refused_never_busy, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -617,7 +617,7 @@ static void a_replica_that_lost_its_master_is_unreachable_or_refused_never_busy(
 }
 
 /* The reply BUSY (a script that runs and runs) is not DLOCK_BUSY. */
-static void a_server_busy_with_a_script_is_unreachable_until_it_is_killed(void **state)
+TEST(a_server_busy_with_a_script_is_unreachable_until_it_is_killed, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -658,7 +658,7 @@ static void a_server_busy_with_a_script_is_unreachable_until_it_is_killed(void *
     live_end(live);
 }
 
-static void a_server_that_loads_its_data_is_unreachable_until_it_has(void **state)
+TEST(a_server_that_loads_its_data_is_unreachable_until_it_has, LIVE)
 {
     static const char *const slowly[] = {"--key-load-delay", "400",
                                          "--loading-process-events-interval-bytes", "1024", NULL};
@@ -688,7 +688,7 @@ static void a_server_that_loads_its_data_is_unreachable_until_it_has(void **stat
     live_end(live);
 }
 
-static void a_server_without_a_place_for_a_client_is_unreachable_until_it_has(void **state)
+TEST(a_server_without_a_place_for_a_client_is_unreachable_until_it_has, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -716,7 +716,7 @@ static void a_server_without_a_place_for_a_client_is_unreachable_until_it_has(vo
 
 /* --------------------------------------------------------------- restarts and lost connections */
 
-static void a_restart_between_two_calls_is_not_noticed(void **state)
+TEST(a_restart_between_two_calls_is_not_noticed, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -734,7 +734,7 @@ static void a_restart_between_two_calls_is_not_noticed(void **state)
 }
 
 /* Many clients see it at once; each is back with its next call, over one new connection. */
-static void many_clients_outlive_a_restart_at_once(void **state)
+TEST(many_clients_outlive_a_restart_at_once, LIVE)
 {
     enum { CLIENTS = 50 };
     static dlock_factory *factories[CLIENTS];
@@ -763,7 +763,7 @@ static void many_clients_outlive_a_restart_at_once(void **state)
     live_end(live);
 }
 
-static void a_lock_survives_a_restart_that_keeps_the_data(void **state)
+TEST(a_lock_survives_a_restart_that_keeps_the_data, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -783,7 +783,7 @@ static void a_lock_survives_a_restart_that_keeps_the_data(void **state)
     live_end(live);
 }
 
-static void a_lock_is_lost_by_a_restart_that_loses_the_data_and_the_fence_grows(void **state)
+TEST(a_lock_is_lost_by_a_restart_that_loses_the_data_and_the_fence_grows, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -805,7 +805,7 @@ static void a_lock_is_lost_by_a_restart_that_loses_the_data_and_the_fence_grows(
     live_end(live);
 }
 
-static void a_connection_killed_between_two_calls_is_replaced(void **state)
+TEST(a_connection_killed_between_two_calls_is_replaced, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -826,7 +826,7 @@ static void a_connection_killed_between_two_calls_is_replaced(void **state)
 }
 
 /* Without the rest that lets us notice: extend and release are sent again once. */
-static void an_extend_and_a_release_survive_a_connection_killed_just_now(void **state)
+TEST(an_extend_and_a_release_survive_a_connection_killed_just_now, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -842,7 +842,7 @@ static void an_extend_and_a_release_survive_a_connection_killed_just_now(void **
     live_end(live);
 }
 
-static void a_server_that_comes_late_is_waited_for(void **state)
+TEST(a_server_that_comes_late_is_waited_for, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -864,37 +864,5 @@ static void a_server_that_comes_late_is_waited_for(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(a_server_is_reached_by_unix_tcp_ipv6_and_name),
-        LIVE(the_next_address_of_a_name_is_tried_when_the_first_refuses),
-        LIVE(a_database_number_chooses_where_the_key_lies),
-        LIVE(a_client_name_is_seen_by_the_operator),
-        LIVE(a_password_is_taken_from_the_url_or_the_config),
-        LIVE(a_definite_refusal_is_told_once_and_gives_nothing_away),
-        LIVE(a_password_set_while_we_are_connected_is_met_at_the_next_connection),
-        LIVE(a_user_without_the_rights_is_refused_once),
-        LIVE(a_user_that_may_not_see_the_holder_is_refused_and_not_told_of_a_loss),
-        LIVE(a_key_outside_the_users_patterns_is_refused),
-        LIVE(rights_that_leave_out_a_helper_key_are_told_which),
-        LIVE(a_server_whose_scripts_are_renamed_is_refused),
-        LIVE(where_scripts_are_forbidden_a_lock_without_fence_is_refused_too),
-        LIVE(the_documented_rights_are_enough),
-        LIVE(a_server_that_says_later_is_unreachable_within_the_bounds),
-        LIVE(a_waiter_is_in_when_the_server_stops_saying_later),
-        LIVE(a_held_lock_under_a_server_that_says_later),
-        LIVE(a_failed_release_is_paid_by_later_calls_or_by_close),
-        LIVE(a_server_that_cannot_save_is_unreachable_not_busy),
-        LIVE(a_replica_that_lost_its_master_is_unreachable_or_refused_never_busy),
-        LIVE(a_server_busy_with_a_script_is_unreachable_until_it_is_killed),
-        LIVE(a_server_that_loads_its_data_is_unreachable_until_it_has),
-        LIVE(a_server_without_a_place_for_a_client_is_unreachable_until_it_has),
-        LIVE(a_restart_between_two_calls_is_not_noticed),
-        LIVE(many_clients_outlive_a_restart_at_once),
-        LIVE(a_lock_survives_a_restart_that_keeps_the_data),
-        LIVE(a_lock_is_lost_by_a_restart_that_loses_the_data_and_the_fence_grows),
-        LIVE(a_connection_killed_between_two_calls_is_replaced),
-        LIVE(an_extend_and_a_release_survive_a_connection_killed_just_now),
-        LIVE(a_server_that_comes_late_is_waited_for),
-    };
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

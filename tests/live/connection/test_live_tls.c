@@ -50,10 +50,9 @@ static void certificates_make(void)
 
 /* ------------------------------------------------------------------------------- locks over TLS */
 
-static void locks_exclude_queue_and_are_handed_over(void **state)
+TEST(locks_exclude_queue_and_are_handed_over)
 {
     static const char *const protocols[] = {"TLSv1.2", "TLSv1.3"};
-    (void)state;
     for (size_t i = 0; i < COUNT(protocols); i++) {
         struct peer peer;
         struct guest guests[2];
@@ -79,14 +78,13 @@ static void locks_exclude_queue_and_are_handed_over(void **state)
 }
 
 /* The renewer is a thread, and reads and writes the same connection as who calls. */
-static void a_lock_is_renewed(void **state)
+TEST(a_lock_is_renewed)
 {
     static const dlock_options renewed = {.expiry_ms = 1500, .auto_renew = true};
     struct peer peer;
     dlock_config config = trusting();
     dlock_lock lock = DLOCK_INIT;
     dlock_lock other = DLOCK_INIT;
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     dlock_factory *factory = open_factory(peer.url, &config);
     assert_yes(dlock_acquire(factory, &lock, "k", &renewed), &lock);
@@ -104,13 +102,12 @@ static void a_lock_is_renewed(void **state)
 
 /* No other thread is in a call. The paused server makes the handshake wait for its reply, and no
  * timeout wakes the renewer before the lease ends. */
-static void the_renewer_completes_a_handshake_by_itself(void **state)
+TEST(the_renewer_completes_a_handshake_by_itself)
 {
     static const dlock_options renewed = {.expiry_ms = 4500, .auto_renew = true};
     static dlock_lock lock;
     struct peer peer;
     dlock_config config = trusting();
-    (void)state;
     config.connect_timeout_ms = 20000;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     dlock_factory *factory = open_factory(peer.url, &config);
@@ -131,12 +128,11 @@ static void the_renewer_completes_a_handshake_by_itself(void **state)
 }
 
 /* And the descriptor is quiet where there is nothing to do. */
-static void an_event_loop_drives_it(void **state)
+TEST(an_event_loop_drives_it)
 {
     struct peer peer;
     dlock_config config = trusting();
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     dlock_factory *factory = open_factory(peer.url, &config);
     for (int i = 0; i < 20; i++) {
@@ -157,12 +153,11 @@ static int child_closes(void *factory)
 }
 
 /* It says no word of leave on the connection that is the parent's, too. */
-static void a_forked_child_leaves_the_connection_alone(void **state)
+TEST(a_forked_child_leaves_the_connection_alone)
 {
     struct peer peer;
     dlock_config config = trusting();
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     dlock_factory *factory = open_factory(peer.url, &config);
     assert_yes(dlock_acquire(factory, &lock, "k", &lease), &lock);
@@ -174,12 +169,11 @@ static void a_forked_child_leaves_the_connection_alone(void **state)
     peer_stop(&peer);
 }
 
-static void to_close_gives_back_locks_and_descriptors(void **state)
+TEST(to_close_gives_back_locks_and_descriptors)
 {
     struct peer peer;
     dlock_config config = trusting();
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     int before = descriptors();
     dlock_factory *factory = open_factory(peer.url, &config);
@@ -205,7 +199,7 @@ static void check_refused(const char *url, const dlock_config *config, int code,
     dlock_close(factory);
 }
 
-static void each_certificate_that_does_not_do_is_told_apart(void **state)
+TEST(each_certificate_that_does_not_do_is_told_apart)
 {
     static const struct {
         const struct certificate *its;
@@ -218,7 +212,6 @@ static void each_certificate_that_does_not_do_is_told_apart(void **state)
         {&server_for_clients, "has a certificate with the wrong purpose"},
         {&server_unreadable, "fails verification: unhandled critical extension."},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct peer peer;
         dlock_config config = trusting();
@@ -233,10 +226,9 @@ static void each_certificate_that_does_not_do_is_told_apart(void **state)
     }
 }
 
-static void a_server_that_wants_a_certificate_says_so(void **state)
+TEST(a_server_that_wants_a_certificate_says_so)
 {
     static const char *const protocols[] = {"TLSv1.2", "TLSv1.3"};
-    (void)state;
     for (size_t i = 0; i < COUNT(protocols); i++) {
         struct peer peer;
         dlock_config config = trusting();
@@ -257,14 +249,13 @@ static void a_server_that_wants_a_certificate_says_so(void **state)
     }
 }
 
-static void who_comes_without_tls_or_finds_none_is_told(void **state)
+TEST(who_comes_without_tls_or_finds_none_is_told)
 {
     struct peer peer;
     struct server plain;
     char url[64];
     dlock_config config = trusting();
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.2 TLSv1.3");
     (void)snprintf(url, sizeof url, "redis://localhost:%d", peer.port);
     check_refused(url, NULL, DLOCK_UNREACHABLE, "rediss://");
@@ -308,12 +299,11 @@ static void url_say(char url[512], const char *option, const char *text)
 }
 
 /* Each word alone in either place; where both have it the config's counts. */
-static void what_the_url_does_not_say_the_config_may_and_it_comes_first(void **state)
+TEST(what_the_url_does_not_say_the_config_may_and_it_comes_first)
 {
     static const char *const wrong[] = {stranger.file, client_strange.file, client_strange.key_file,
                                         "localhost"};
     struct peer peer;
-    (void)state;
     peer_start(&peer, &server_other, "yes", "TLSv1.2 TLSv1.3");
     for (unsigned in_url = 0; in_url < 1u << COUNT(words); in_url++) {
         dlock_config config = {0};
@@ -341,11 +331,10 @@ static void what_the_url_does_not_say_the_config_may_and_it_comes_first(void **s
     peer_stop(&peer);
 }
 
-static void a_certificate_may_have_the_final_dot_too(void **state)
+TEST(a_certificate_may_have_the_final_dot_too)
 {
     struct peer peer;
     dlock_config config = trusting();
-    (void)state;
     peer_start(&peer, &server_dotted, "no", "TLSv1.3");
     config.tls_server_name = "redis.example.";
     assert_true(locks(peer.url, &config));
@@ -353,13 +342,12 @@ static void a_certificate_may_have_the_final_dot_too(void **state)
 }
 
 /* OpenSSL looks there for a file that is called by the authority's name, hashed. */
-static void authorities_may_stand_in_a_directory(void **state)
+TEST(authorities_may_stand_in_a_directory)
 {
     struct peer peer;
     dlock_config config = {0};
     char path[SERVER_PATH_MAX + 16];
     char url[512];
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.2 TLSv1.3");
     config.tls_ca_dir = peer.live.server.directory;
     (void)snprintf(url, sizeof url, "%s", peer.url);
@@ -384,10 +372,9 @@ static void check_argument(const dlock_config *config, const char *name)
     }
 }
 
-static void a_file_that_does_not_do_is_named_at_once(void **state)
+TEST(a_file_that_does_not_do_is_named_at_once)
 {
     static const char *const bad[] = {"/nowhere", "/", "/dev/null", "", "/proc/self/exe"};
-    (void)state;
     for (size_t i = 0; i < COUNT(bad); i++) {
         dlock_config config = {.tls_ca_file = bad[i]};
         check_argument(&config, "tls_ca_file");
@@ -409,13 +396,12 @@ static void a_file_that_does_not_do_is_named_at_once(void **state)
 }
 
 /* Nor is it taken from there, where somebody has typed something else. */
-static void a_pass_phrase_is_not_asked_for(void **state)
+TEST(a_pass_phrase_is_not_asked_for)
 {
     dlock_config config = {.tls_cert_file = client_good.file};
     char path[48];
     int input = dup(0);
     int typed = memfd_create("typed", MFD_CLOEXEC);
-    (void)state;
     assert_true(certificate_write(path, NULL, client_good.key, "secret"));
     assert_int_equal(write(typed, "secret\n", 7), 7);
     assert_int_equal(lseek(typed, 0, SEEK_SET), 0);
@@ -428,14 +414,13 @@ static void a_pass_phrase_is_not_asked_for(void **state)
     (void)close(typed);
 }
 
-static void a_config_that_speaks_of_tls_needs_a_url_that_does(void **state)
+TEST(a_config_that_speaks_of_tls_needs_a_url_that_does)
 {
     const dlock_config configs[] = {
         {.tls_ca_file = authority.file},      {.tls_ca_dir = "/"},
         {.tls_cert_file = client_good.file},  {.tls_key_file = client_good.key_file},
         {.tls_server_name = "redis.example"}, {.tls_insecure = true},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(configs); i++) {
         dlock_error error;
         assert_null(dlock_open("redis://localhost", &configs[i], &error));
@@ -446,13 +431,12 @@ static void a_config_that_speaks_of_tls_needs_a_url_that_does(void **state)
 
 /* OpenSSL's queue of errors is the thread's. The scripted world's server clears it in this thread;
  * a real one does not. A connection that was quiet is read first. */
-static void errors_of_the_program_cost_no_connection(void **state)
+TEST(errors_of_the_program_cost_no_connection)
 {
     struct peer peer;
     dlock_config config = trusting();
     dlock_lock lock = DLOCK_INIT;
     dlock_stats stats;
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     dlock_factory *factory = open_factory(peer.url, &config);
     assert_yes(dlock_acquire(factory, &lock, "k", &lease), &lock);
@@ -470,12 +454,11 @@ static void errors_of_the_program_cost_no_connection(void **state)
 
 /* --------------------------------------------------------------------- servers that stand still */
 
-static void a_server_that_stands_still_is_given_up_in_time(void **state)
+TEST(a_server_that_stands_still_is_given_up_in_time)
 {
     struct peer peer;
     dlock_config config = trusting();
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     dlock_factory *factory = open_factory(peer.url, &config);
     assert_yes(dlock_acquire(factory, &lock, "k", &lease), &lock);
@@ -520,7 +503,7 @@ static int relay_body(void *argument)
     return 0;
 }
 
-static void a_connection_that_is_half_closed_is_left(void **state)
+TEST(a_connection_that_is_half_closed_is_left)
 {
     struct peer peer;
     struct half_closer *relay = (struct half_closer *)shared_memory(sizeof *relay);
@@ -528,7 +511,6 @@ static void a_connection_that_is_half_closed_is_left(void **state)
     dlock_lock lock = DLOCK_INIT;
     char url[64];
     int port = free_port();
-    (void)state;
     peer_start(&peer, &server_good, "no", "TLSv1.3");
     relay->port = peer.port;
     relay->listener = port_bind(SOCK_STREAM, (unsigned)port);
@@ -551,26 +533,6 @@ static void a_connection_that_is_half_closed_is_left(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lock_is_renewed),
-        cmocka_unit_test(the_renewer_completes_a_handshake_by_itself),
-        cmocka_unit_test(locks_exclude_queue_and_are_handed_over),
-        cmocka_unit_test(an_event_loop_drives_it),
-        cmocka_unit_test(a_forked_child_leaves_the_connection_alone),
-        cmocka_unit_test(to_close_gives_back_locks_and_descriptors),
-        cmocka_unit_test(each_certificate_that_does_not_do_is_told_apart),
-        cmocka_unit_test(a_server_that_wants_a_certificate_says_so),
-        cmocka_unit_test(who_comes_without_tls_or_finds_none_is_told),
-        cmocka_unit_test(what_the_url_does_not_say_the_config_may_and_it_comes_first),
-        cmocka_unit_test(a_certificate_may_have_the_final_dot_too),
-        cmocka_unit_test(authorities_may_stand_in_a_directory),
-        cmocka_unit_test(a_file_that_does_not_do_is_named_at_once),
-        cmocka_unit_test(a_pass_phrase_is_not_asked_for),
-        cmocka_unit_test(a_config_that_speaks_of_tls_needs_a_url_that_does),
-        cmocka_unit_test(errors_of_the_program_cost_no_connection),
-        cmocka_unit_test(a_server_that_stands_still_is_given_up_in_time),
-        cmocka_unit_test(a_connection_that_is_half_closed_is_left),
-    };
     certificates_make();
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

@@ -132,47 +132,35 @@ static int64_t run(const char *story)
     return left;
 }
 
-static void a_lock_is_renewed_during_exit_even_on_a_new_connection(void **state)
+TEST(a_lock_is_renewed_during_exit_even_on_a_new_connection)
 {
-    (void)state;
     (void)run("reconnects, renews");
 }
 
-static void an_exit_handler_may_close_the_factory(void **state)
+TEST(an_exit_handler_may_close_the_factory)
 {
-    (void)state;
     assert_int_equal(run("closes"), 0);
     assert_int_equal(run("reconnects, closes"), 0);
 }
 
-static void the_program_may_use_openssl_before_it_opens_a_factory(void **state)
+TEST(the_program_may_use_openssl_before_it_opens_a_factory)
 {
-    (void)state;
     assert_int_equal(run("OpenSSL first, reconnects, closes"), 0);
 }
 
-static void after_openssl_has_shut_down_calls_fail_and_the_lock_is_left_to_expire(void **state)
+TEST(after_openssl_has_shut_down_calls_fail_and_the_lock_is_left_to_expire)
 {
-    (void)state;
     assert_int_equal(run("loaded late, fails, closes"), 1);
     assert_int_equal(run("loaded late, reconnects, fails, closes"), 1);
 }
 
-static void a_program_that_loads_the_library_late_can_turn_the_exit_handler_off(void **state)
+TEST(a_program_that_loads_the_library_late_can_turn_the_exit_handler_off)
 {
-    (void)state;
     assert_int_equal(run("NO_ATEXIT, loaded late, reconnects, renews, closes"), 0);
 }
 
 int main(int argc, char **argv)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_lock_is_renewed_during_exit_even_on_a_new_connection),
-        cmocka_unit_test(a_program_that_loads_the_library_late_can_turn_the_exit_handler_off),
-        cmocka_unit_test(an_exit_handler_may_close_the_factory),
-        cmocka_unit_test(the_program_may_use_openssl_before_it_opens_a_factory),
-        cmocka_unit_test(after_openssl_has_shut_down_calls_fail_and_the_lock_is_left_to_expire),
-    };
     if (argc == ARGUMENTS) {
         arguments = argv;
         return program();
@@ -180,5 +168,5 @@ int main(int argc, char **argv)
     self = argv[PROGRAM];
     assert_true(certificate_make(&authority, NULL, "authority", -9, 9));
     assert_true(certificate_make(&server_good, &authority, "IP:127.0.0.1", -9, 9));
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

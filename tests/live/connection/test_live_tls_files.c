@@ -87,10 +87,12 @@ static int teardown(void **state)
     return 0;
 }
 
+#define WITH_FILES setup, teardown
+
 /* -------------------------------------------------------------------------------------- formats */
 
 /* Each file has two blocks: the first authority is needed, and both certificates are. */
-static void pem_loads_however_it_was_copied(void **state)
+TEST(pem_loads_however_it_was_copied, WITH_FILES)
 {
     static const char *const filters[] = {
         "cat",
@@ -114,7 +116,6 @@ static void pem_loads_however_it_was_copied(void **state)
         "echo '# a comment'; cat; echo the end",
         "cat; echo 'note: -----BEGIN CERTIFICATE----- starts a block'",
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(filters); i++) {
         shell("f() { %s; }; cat $CA $STRANGER | f >ca; cat $CHAINED $MIDDLE | f >cert; "
               "cat $CHAINED $CHAINED_KEY | f >key",
@@ -125,7 +126,7 @@ static void pem_loads_however_it_was_copied(void **state)
     }
 }
 
-static void der_and_every_kind_of_pem_load(void **state)
+TEST(der_and_every_kind_of_pem_load, WITH_FILES)
 {
     static const char *const changes[] = {
         "for f in $STRANGER $CA; do openssl x509 -in $f -outform DER; done >ca",
@@ -139,7 +140,6 @@ static void der_and_every_kind_of_pem_load(void **state)
         "cat $MIDDLE >>ca; cat $CHAINED >cert; cat $CHAINED_KEY >key",
     };
     dlock_config one_file = {.tls_ca_file = "ca", .tls_cert_file = "cert"};
-    (void)state;
     for (size_t i = 0; i < COUNT(changes); i++) {
         files_write(changes[i]);
         if (!locks(peer.url, &files)) {
@@ -150,7 +150,7 @@ static void der_and_every_kind_of_pem_load(void **state)
     assert_true(locks(peer.url, &one_file));
 }
 
-static void an_authority_that_was_disabled_is_not_trusted(void **state)
+TEST(an_authority_that_was_disabled_is_not_trusted, WITH_FILES)
 {
     static const char *const filters[] = {
         "sed 's/^/# /'",
@@ -159,7 +159,6 @@ static void an_authority_that_was_disabled_is_not_trusted(void **state)
         "printf ' # old: '; tr -d '\\n'; echo",
         "openssl x509 -addreject serverAuth",
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(filters); i++) {
         shell("{ %s; cat $STRANGER; } <$CA >ca", filters[i]);
         assert_false(locks(peer.url, &files));
@@ -178,7 +177,7 @@ static dlock_error open_fails(const dlock_config *config, const char *text)
     return error;
 }
 
-static void an_error_names_the_file_and_the_cause(void **state)
+TEST(an_error_names_the_file_and_the_cause, WITH_FILES)
 {
     static const char *const cases[][2] = {
         {"rm ca", "tls_ca_file \"ca\" does not exist."},
@@ -206,7 +205,6 @@ static void an_error_names_the_file_and_the_cause(void **state)
         {"cat $WEAK >cert; cat $WEAK_KEY >key", "\"cert\" has a key or signature that is too weak"},
     };
     char long_path[220];
-    (void)state;
     client_make("WEAK", &client_weak, &authority, 512);
     for (size_t i = 0; i < COUNT(cases); i++) {
         files_write(cases[i][0]);
@@ -230,21 +228,19 @@ static int child_lacks_permission(void *unused)
     return strcmp(error.text, "tls_ca_file \"ca\" cannot be read: permission denied.") != 0;
 }
 
-static void an_error_names_a_missing_permission(void **state)
+TEST(an_error_names_a_missing_permission, WITH_FILES)
 {
-    (void)state;
     shell("chmod 0 ca");
     assert_int_equal(child_wait(child_start(child_lacks_permission, NULL)), 0);
 }
 
-static void a_secret_in_place_of_a_path_is_not_shown(void **state)
+TEST(a_secret_in_place_of_a_path_is_not_shown, WITH_FILES)
 {
     static const char *const cases[][2] = {
         {"-----BEGIN PRIVATE KEY-----\nSECRET", "must be the path of a file"},
         {"base64:SECRET/0123456789012345678901234567890123456789012345678901234567", "not shown"},
         {"key.pem?password=SECRET", "\"key.pem?password=...\" does not exist"},
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         dlock_error error = open_fails(&(dlock_config){.tls_key_file = cases[i][0]}, cases[i][1]);
         assert_null(strstr(error.text, "SECRET"));
@@ -270,14 +266,13 @@ static void reconnect(dlock_factory *factory, const char *refusal)
 }
 
 /* `put FROM TO` replaces a file: in place; by rename; in place with the same size and time. */
-static void changed_files_are_used_for_the_next_connection(void **state)
+TEST(changed_files_are_used_for_the_next_connection, WITH_FILES)
 {
     static const char *const puts[] = {
         "put() { cat $1 >$2; }",
         "put() { cat $1 >new; mv new $2; }",
         "put() { { cat $1; printf %2000s; } | head -c 2000 >$2; touch -t 202001010000 $2; }",
     };
-    (void)state;
     for (size_t i = 0; i < COUNT(puts); i++) {
         shell("%s; put $STRANGER ca; put $BAD cert; put $BAD_KEY key", puts[i]);
         dlock_factory *factory = open_factory(peer.url, &files);
@@ -292,9 +287,8 @@ static void changed_files_are_used_for_the_next_connection(void **state)
 }
 
 /* As Kubernetes does it. The new key is of another type than the old one. */
-static void a_swapped_symbolic_link_is_followed(void **state)
+TEST(a_swapped_symbolic_link_is_followed, WITH_FILES)
 {
-    (void)state;
     client_make("RSA", &client_rsa, &authority, 2048);
     shell("mkdir v1 v2; cat $BAD >v1/cert; cat $BAD_KEY >v1/key; cat $RSA >v2/cert; "
           "cat $RSA_KEY >v2/key; ln -s v1 ..data; ln -sf ..data/cert ..data/key .");
@@ -305,7 +299,7 @@ static void a_swapped_symbolic_link_is_followed(void **state)
     dlock_close(factory);
 }
 
-static void broken_files_leave_the_old_certificates_in_use(void **state)
+TEST(broken_files_leave_the_old_certificates_in_use, WITH_FILES)
 {
     static const char *const changes[] = {
         "cat $BAD >cert",
@@ -317,7 +311,6 @@ static void broken_files_leave_the_old_certificates_in_use(void **state)
         "rm ca; mkfifo ca",
     };
     dlock_factory *factory = open_factory(peer.url, &files);
-    (void)state;
     for (size_t i = 0; i < COUNT(changes); i++) {
         files_write(changes[i]);
         reconnect(factory, NULL);
@@ -327,9 +320,8 @@ static void broken_files_leave_the_old_certificates_in_use(void **state)
     dlock_close(factory);
 }
 
-static void a_refusal_names_the_file_that_was_not_reloaded(void **state)
+TEST(a_refusal_names_the_file_that_was_not_reloaded, WITH_FILES)
 {
-    (void)state;
     files_write("cat $BAD >cert; cat $BAD_KEY >key");
     dlock_factory *factory = open_factory(peer.url, &files);
     shell("cat $GOOD >cert");
@@ -340,11 +332,10 @@ static void a_refusal_names_the_file_that_was_not_reloaded(void **state)
     dlock_close(factory);
 }
 
-static void paths_outlive_the_config_and_the_working_directory(void **state)
+TEST(paths_outlive_the_config_and_the_working_directory, WITH_FILES)
 {
     char name[] = "cert";
     dlock_config config = {.tls_ca_dir = "v1", .tls_cert_file = name};
-    (void)state;
     shell("mkdir v1 v:3; cat $BAD $BAD_KEY >cert; cat $CA >v1/%08lx.0",
           X509_subject_name_hash(authority.x509));
     dlock_factory *factory = open_factory(peer.url, &config);
@@ -358,13 +349,12 @@ static void paths_outlive_the_config_and_the_working_directory(void **state)
 }
 
 /* Later the pipe has other content, and the descriptor's number belongs to another file. */
-static void pipes_and_descriptors_are_read_once(void **state)
+TEST(pipes_and_descriptors_are_read_once, WITH_FILES)
 {
     char ca[32];
     dlock_config config = {.tls_ca_file = ca, .tls_cert_file = "pipe", .tls_key_file = "pipe"};
     int fd = open("ca", O_RDONLY);
     int other = open(stranger.file, O_RDONLY);
-    (void)state;
     (void)snprintf(ca, sizeof ca, "/dev/fd/%d", fd);
     shell("mkfifo pipe; timeout 60 sh -c 'cat cert key >pipe' &");
     dlock_factory *factory = open_factory(peer.url, &config);
@@ -378,24 +368,8 @@ static void pipes_and_descriptors_are_read_once(void **state)
     (void)close(fd);
 }
 
-#define WITH_FILES(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        WITH_FILES(pem_loads_however_it_was_copied),
-        WITH_FILES(der_and_every_kind_of_pem_load),
-        WITH_FILES(an_authority_that_was_disabled_is_not_trusted),
-        WITH_FILES(an_error_names_the_file_and_the_cause),
-        WITH_FILES(an_error_names_a_missing_permission),
-        WITH_FILES(a_secret_in_place_of_a_path_is_not_shown),
-        WITH_FILES(changed_files_are_used_for_the_next_connection),
-        WITH_FILES(a_swapped_symbolic_link_is_followed),
-        WITH_FILES(broken_files_leave_the_old_certificates_in_use),
-        WITH_FILES(a_refusal_names_the_file_that_was_not_reloaded),
-        WITH_FILES(paths_outlive_the_config_and_the_working_directory),
-        WITH_FILES(pipes_and_descriptors_are_read_once),
-    };
     certificates_make();
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

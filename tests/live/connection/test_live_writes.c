@@ -61,7 +61,7 @@ static long counting_send(void *context, int fd, const void *bytes, size_t count
 }
 
 /* A pair has two commands. */
-static void many_threads_need_fewer_writes_than_commands(void **state)
+TEST(many_threads_need_fewer_writes_than_commands, LIVE)
 {
     dlocki_kernel kernel = dlocki_system;
     kernel.send = counting_send;
@@ -94,7 +94,7 @@ static bool has_sleeper(dlock_factory *factory)
 }
 
 /* The first waiter polls for all. The second one sleeps, and is granted its lock while stalled. */
-static void a_thread_in_a_signal_handler_holds_up_no_other(void **state)
+TEST(a_thread_in_a_signal_handler_holds_up_no_other, LIVE)
 {
     struct live *live = live_of(state);
     const struct sigaction action = {.sa_handler = stall};
@@ -126,9 +126,5 @@ static void a_thread_in_a_signal_handler_holds_up_no_other(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(many_threads_need_fewer_writes_than_commands),
-        LIVE(a_thread_in_a_signal_handler_holds_up_no_other),
-    };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 1);
+    return run_side_by_side(1);
 }

@@ -43,7 +43,7 @@ static int write_after_a_stop(void *argument)
 }
 
 /* A second sharer keeps the lock held, so the server still has the stopped reader's entry. */
-static void a_holder_that_was_stopped_beyond_its_lease_cannot_write(void **state)
+TEST(a_holder_that_was_stopped_beyond_its_lease_cannot_write, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     witness = shared_memory(sizeof *witness);
@@ -73,7 +73,7 @@ static void a_holder_that_was_stopped_beyond_its_lease_cannot_write(void **state
     }
 }
 
-static void a_release_and_a_break_end_the_writes(void **state)
+TEST(a_release_and_a_break_end_the_writes, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     char owner[DLOCKI_OWNER_LENGTH + 1];
@@ -97,7 +97,7 @@ static void a_release_and_a_break_end_the_writes(void **state)
     }
 }
 
-static void what_is_no_owner_cannot_write(void **state)
+TEST(what_is_no_owner_cannot_write, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     assert_false(writes(live, dlock_owner(locks)));
@@ -113,7 +113,7 @@ static void what_is_no_owner_cannot_write(void **state)
 }
 
 /* A reader's lease is in the fence key, whose name the script derives by itself. */
-static void the_script_finds_the_fence_key_of_any_key(void **state)
+TEST(the_script_finds_the_fence_key_of_any_key, LIVE_PATIENT)
 {
     static const char letters[] = {'{', '}', 'a', '\0'};
     struct live *live = live_of(state);
@@ -131,7 +131,7 @@ static void the_script_finds_the_fence_key_of_any_key(void **state)
     }
 }
 
-static void an_old_programs_lock_guards_its_writes(void **state)
+TEST(an_old_programs_lock_guards_its_writes, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     server_do(&live->server, OLD_CALL " 600000", OLD_ACQUIRE);
@@ -140,7 +140,7 @@ static void an_old_programs_lock_guards_its_writes(void **state)
     assert_false(writes(live, OLD_OWNER));
 }
 
-static void the_rights_to_lock_suffice_to_check(void **state)
+TEST(the_rights_to_lock_suffice_to_check, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     server_do(&live->server, RIGHTS_TO_LOCK);
@@ -154,7 +154,7 @@ static void the_rights_to_lock_suffice_to_check(void **state)
     check_nothing_was_denied(live);
 }
 
-static void the_text_leaves_the_users_script_alone(void **state)
+TEST(the_text_leaves_the_users_script_alone, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     assert_null(strpbrk(DLOCK_IF_HELD, "\n%\"$`\\!"));
@@ -163,18 +163,4 @@ static void the_text_leaves_the_users_script_alone(void **state)
                                     "local key = 7 " DLOCK_IF_HELD "return key",
                                     dlock_owner(locks)),
                      7);
-}
-
-static int if_held_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        LIVE_PATIENT(a_holder_that_was_stopped_beyond_its_lease_cannot_write),
-        LIVE_PATIENT(a_release_and_a_break_end_the_writes),
-        LIVE_PATIENT(what_is_no_owner_cannot_write),
-        LIVE_PATIENT(the_script_finds_the_fence_key_of_any_key),
-        LIVE_PATIENT(an_old_programs_lock_guards_its_writes),
-        LIVE_PATIENT(the_rights_to_lock_suffice_to_check),
-        LIVE_PATIENT(the_text_leaves_the_users_script_alone),
-    };
-    return run_side_by_side(tests, COUNT(tests), 2);
 }

@@ -78,14 +78,14 @@ static void check_server(struct live *live)
     check_polling_and_closing(live);
 }
 
-static void a_user_who_may_not_run_scripts(void **state)
+TEST(a_user_who_may_not_run_scripts, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     server_do(&live->server, "ACL SETUSER default -@scripting");
     check_server(live);
 }
 
-static void a_server_without_the_commands_for_scripts(void **state)
+TEST(a_server_without_the_commands_for_scripts, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     static const char *const options[] = {"--rename-command", "EVAL", "",  "--rename-command",
@@ -94,19 +94,9 @@ static void a_server_without_the_commands_for_scripts(void **state)
     check_server(live);
 }
 
-static void a_user_who_could_not_release_a_lock_does_not_get_it(void **state)
+TEST(a_user_who_could_not_release_a_lock_does_not_get_it, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     server_do(&live->server, "ACL SETUSER default -@all +set +dbsize +ping");
     check_refused(live, &plain);
-}
-
-static int scriptless_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        LIVE_PATIENT(a_user_who_may_not_run_scripts),
-        LIVE_PATIENT(a_server_without_the_commands_for_scripts),
-        LIVE_PATIENT(a_user_who_could_not_release_a_lock_does_not_get_it),
-    };
-    return run_side_by_side(tests, COUNT(tests), 2);
 }

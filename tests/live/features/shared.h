@@ -36,7 +36,7 @@ static void await_grant(struct guest *guest)
     assert_yes(guest->answer, &guest->lock);
 }
 
-static void seats_are_acquired_extended_listed_and_released(void **state)
+TEST(seats_are_acquired_extended_listed_and_released, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     const dlock_options options = {.expiry_ms = AMPLE_MS, .holders = 3, .label = "export"};
@@ -103,7 +103,7 @@ static int read_write_and_sit(void *url)
     return 0;
 }
 
-static void processes_never_share_a_seat_or_meet_a_writer(void **state)
+TEST(processes_never_share_a_seat_or_meet_a_writer, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     run_processes(live, read_write_and_sit, PROCESSES);
@@ -130,7 +130,7 @@ static int transfer(void *url)
     return 0;
 }
 
-static void processes_that_name_keys_in_any_order_do_not_deadlock(void **state)
+TEST(processes_that_name_keys_in_any_order_do_not_deadlock, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     run_processes(live, transfer, PROCESSES);
@@ -157,7 +157,7 @@ static void await_renewal(const dlock_lock *lock)
     }
 }
 
-static void another_process_adopts_a_seat_and_renews_it(void **state)
+TEST(another_process_adopts_a_seat_and_renews_it, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     const dlock_options options = {.expiry_ms = RENEWED_MS, .holders = 2, .auto_renew = true};
@@ -169,7 +169,7 @@ static void another_process_adopts_a_seat_and_renews_it(void **state)
 }
 
 /* max_hold_ms counts from the end of the call, however long it has held the first key by then. */
-static void several_keys_are_renewed_in_the_background(void **state)
+TEST(several_keys_are_renewed_in_the_background, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     const dlock_options options = {.expiry_ms = RENEWED_MS,
@@ -207,7 +207,7 @@ static void check_nothing_was_denied(struct live *live)
     freeReplyObject(log);
 }
 
-static void the_documented_rights_suffice_to_share(void **state)
+TEST(the_documented_rights_suffice_to_share, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     dlock_close(live->factory);
@@ -216,7 +216,7 @@ static void the_documented_rights_suffice_to_share(void **state)
     check_nothing_was_denied(live);
 }
 
-static void a_user_without_the_rights_to_share_still_locks_alone(void **state)
+TEST(a_user_without_the_rights_to_share_still_locks_alone, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     dlock_factory *limited = open_with(live, RIGHTS_TO_LOCK);
@@ -232,7 +232,7 @@ static void a_user_without_the_rights_to_share_still_locks_alone(void **state)
     dlock_close(limited);
 }
 
-static void such_a_user_takes_turns_with_readers(void **state)
+TEST(such_a_user_takes_turns_with_readers, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     dlock_factory *limited = open_with(live, RIGHTS_TO_LOCK);
@@ -247,7 +247,7 @@ static void such_a_user_takes_turns_with_readers(void **state)
     dlock_close(limited);
 }
 
-static void such_a_user_leaves_the_queue_of_a_shared_lock_intact(void **state)
+TEST(such_a_user_leaves_the_queue_of_a_shared_lock_intact, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     dlock_factory *limited = open_with(live, RIGHTS_TO_LOCK);
@@ -261,7 +261,7 @@ static void such_a_user_leaves_the_queue_of_a_shared_lock_intact(void **state)
     assert_true(dlock_extend(&locks[0], 0) && dlock_extend(&locks[1], 0));
 }
 
-static void without_memory_holders_renew_and_hand_over_but_none_is_added(void **state)
+TEST(without_memory_holders_renew_and_hand_over_but_none_is_added, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     hold(live->factory, &locks[0], 2);
@@ -277,7 +277,7 @@ static void without_memory_holders_renew_and_hand_over_but_none_is_added(void **
     assert_no(dlock_acquire(live->factory, &locks[2], "k", as(3, 0)), &locks[2], DLOCK_UNREACHABLE);
 }
 
-static void without_publish_a_waiter_finds_its_seat_by_itself(void **state)
+TEST(without_publish_a_waiter_finds_its_seat_by_itself, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     hold(live->factory, &locks[0], 2);
@@ -290,7 +290,7 @@ static void without_publish_a_waiter_finds_its_seat_by_itself(void **state)
     assert_yes(dlock_extend(&locks[0], 0), &locks[0]);
 }
 
-static void keys_of_another_type_are_left_alone(void **state)
+TEST(keys_of_another_type_are_left_alone, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     server_do(&live->server, "MSET {f}:fence data {k}:queue data");
@@ -305,7 +305,7 @@ static void keys_of_another_type_are_left_alone(void **state)
 }
 
 /* Since Redis 7.2, WAIT confirms only what its own connection has written. */
-static void an_extend_writes_even_if_the_lease_is_long_enough(void **state)
+TEST(an_extend_writes_even_if_the_lease_is_long_enough, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     hold(live->factory, locks, READER);
@@ -326,7 +326,7 @@ static bool old_program_holds(struct live *live)
     return strcmp(value, OLD_OWNER) == 0;
 }
 
-static void the_old_scripts_are_those_that_were_released(void **state)
+TEST(the_old_scripts_are_those_that_were_released, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     char sum[41];
@@ -336,7 +336,7 @@ static void the_old_scripts_are_those_that_were_released(void **state)
     assert_string_equal(sum, "7a00d4f6822771740e1be0e4df2eae88dca46ce7");
 }
 
-static void an_old_program_changes_neither_a_shared_lock_nor_its_fence(void **state)
+TEST(an_old_program_changes_neither_a_shared_lock_nor_its_fence, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     dlock_info info;
@@ -350,7 +350,7 @@ static void an_old_program_changes_neither_a_shared_lock_nor_its_fence(void **st
     assert_true(dlock_inspect(live->factory, "k", 0, &info, NULL) && info.holders == 2);
 }
 
-static void an_old_program_takes_turns_with_readers(void **state)
+TEST(an_old_program_takes_turns_with_readers, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     redisContext *inbox = server_connect(&live->server);
@@ -368,29 +368,6 @@ static void an_old_program_takes_turns_with_readers(void **state)
     await_grant(&guests[1]);
     assert_true(dlock_fence(&guests[0].lock) > fence);
     redisFree(inbox);
-}
-
-static int shared_tests(void)
-{
-    const struct CMUnitTest tests[] = {
-        LIVE_PATIENT(seats_are_acquired_extended_listed_and_released),
-        LIVE_PATIENT(processes_never_share_a_seat_or_meet_a_writer),
-        LIVE_PATIENT(processes_that_name_keys_in_any_order_do_not_deadlock),
-        LIVE_PATIENT(another_process_adopts_a_seat_and_renews_it),
-        LIVE_PATIENT(several_keys_are_renewed_in_the_background),
-        LIVE_PATIENT(the_documented_rights_suffice_to_share),
-        LIVE_PATIENT(a_user_without_the_rights_to_share_still_locks_alone),
-        LIVE_PATIENT(such_a_user_takes_turns_with_readers),
-        LIVE_PATIENT(such_a_user_leaves_the_queue_of_a_shared_lock_intact),
-        LIVE_PATIENT(without_memory_holders_renew_and_hand_over_but_none_is_added),
-        LIVE_PATIENT(without_publish_a_waiter_finds_its_seat_by_itself),
-        LIVE_PATIENT(keys_of_another_type_are_left_alone),
-        LIVE_PATIENT(an_extend_writes_even_if_the_lease_is_long_enough),
-        LIVE_PATIENT(the_old_scripts_are_those_that_were_released),
-        LIVE_PATIENT(an_old_program_changes_neither_a_shared_lock_nor_its_fence),
-        LIVE_PATIENT(an_old_program_takes_turns_with_readers),
-    };
-    return run_side_by_side(tests, COUNT(tests), 2);
 }
 
 #endif /* FEATURES_SHARED_H */

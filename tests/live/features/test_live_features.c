@@ -5,8 +5,5 @@
 
 int main(void)
 {
-    int failed = shared_tests();
-    failed += scriptless_tests();
-    failed += if_held_tests();
-    return failed > 0;
+    return run_side_by_side(2);
 }

@@ -34,7 +34,7 @@ static void on_signal(int number)
     dlock_stop(stopped_by_signal);
 }
 
-static void stop_ends_every_wait_and_what_is_held_goes_on(void **state)
+TEST(stop_ends_every_wait_and_what_is_held_goes_on, LIVE)
 {
     enum { THREADS = 5 };
     static const dlock_options renewed = {.expiry_ms = 1500, .auto_renew = true};
@@ -81,7 +81,7 @@ static void stop_ends_every_wait_and_what_is_held_goes_on(void **state)
 /* ---------------------------------------------------------------------------- released later */
 
 /* Shorter than the lease and longer, and whatever was renewed. */
-static void a_late_release_ends_the_lease_when_it_says(void **state)
+TEST(a_late_release_ends_the_lease_when_it_says, LIVE)
 {
     static const dlock_options ways[] = {
         {.expiry_ms = 30000}, {.expiry_ms = 1000}, {.expiry_ms = 1500, .auto_renew = true}};
@@ -116,7 +116,7 @@ static void a_late_release_ends_the_lease_when_it_says(void **state)
 }
 
 /* The server may have cut the lease short, and nobody knows. */
-static void a_late_release_without_an_answer_is_believed_for_no_longer(void **state)
+TEST(a_late_release_without_an_answer_is_believed_for_no_longer, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -164,7 +164,7 @@ static void close_in_event(const dlock_event *event, void *user)
     }
 }
 
-static void a_factory_may_be_closed_in_its_own_done(void **state)
+TEST(a_factory_may_be_closed_in_its_own_done, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock locks[2];
@@ -188,7 +188,7 @@ static void a_factory_may_be_closed_in_its_own_done(void **state)
 }
 
 /* In the thread that acquires, or in one of the factory's own. */
-static void a_factory_may_be_closed_in_its_own_event(void **state)
+TEST(a_factory_may_be_closed_in_its_own_event, LIVE)
 {
     static const dlock_options ways[] = {{.expiry_ms = 30000},
                                          {.expiry_ms = 1500, .auto_renew = true}};
@@ -238,7 +238,7 @@ static const struct {
     {"aB3dE6gH9jK2mN5pQ8sT", true},
 };
 
-static void data_at_the_key_is_named_and_never_broken(void **state)
+TEST(data_at_the_key_is_named_and_never_broken, LIVE)
 {
     static const dlock_options briefly = {.wait_ms = SHORT_MS, .retry_delay_ms = 100};
     struct live *live = live_of(state);
@@ -269,7 +269,7 @@ static void data_at_the_key_is_named_and_never_broken(void **state)
 
 /* ---------------------------------------------------------------------------------------- slips */
 
-static void what_was_hardly_meant_is_named(void **state)
+TEST(what_was_hardly_meant_is_named, LIVE)
 {
     struct live *live = live_of(state);
     dlock_options seconds = {.expiry_ms = 600};   /* they were meant */
@@ -291,9 +291,8 @@ static void what_was_hardly_meant_is_named(void **state)
 }
 
 /* Whatever the stack held before. */
-static void a_handle_that_was_never_initialised_is_named(void **state)
+TEST(a_handle_that_was_never_initialised_is_named)
 {
-    (void)state;
     for (int byte = 1; byte < 256; byte++) {
         dlock_lock lock;
         memset(&lock, byte, sizeof lock);
@@ -306,15 +305,5 @@ static void a_handle_that_was_never_initialised_is_named(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(stop_ends_every_wait_and_what_is_held_goes_on),
-        LIVE(a_late_release_ends_the_lease_when_it_says),
-        LIVE(a_late_release_without_an_answer_is_believed_for_no_longer),
-        LIVE(a_factory_may_be_closed_in_its_own_done),
-        LIVE(a_factory_may_be_closed_in_its_own_event),
-        LIVE(data_at_the_key_is_named_and_never_broken),
-        LIVE(what_was_hardly_meant_is_named),
-        cmocka_unit_test(a_handle_that_was_never_initialised_is_named),
-    };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 3);
+    return run_side_by_side(3);
 }

@@ -69,7 +69,7 @@ static bool extends_until_the_close(struct asker *asker)
     return dlock_extend(&asker->lock, 0) ? !asker->ended : never_comes_back(asker);
 }
 
-static void threads_use_their_handles_during_and_after_the_close(void **state)
+TEST(threads_use_their_handles_during_and_after_the_close, LIVE_PATIENT)
 {
     static struct asker askers[THREADS];
     struct live *live = live_of(state);
@@ -98,7 +98,7 @@ static void *close_factory(void *live)
     return NULL;
 }
 
-static void the_close_waits_for_a_thread_that_reads_a_record(void **state)
+TEST(the_close_waits_for_a_thread_that_reads_a_record, LIVE_PATIENT)
 {
     dlock_lock lock = DLOCK_INIT;
     dlocki_visit visit;
@@ -130,7 +130,7 @@ static bool keeps_its_fence(struct asker *asker)
     return dlock_fence(&asker->lock) == asker->fence && never_comes_back(asker);
 }
 
-static void a_thread_sees_its_fence_while_the_record_is_reclaimed(void **state)
+TEST(a_thread_sees_its_fence_while_the_record_is_reclaimed, LIVE_PATIENT)
 {
     dlock_factory *factory = live_of(state)->factory;
     FRESH(struct asker, asker);
@@ -150,7 +150,7 @@ static bool has_no_more_than_its_lease(struct asker *asker)
 }
 
 /* This one is for ThreadSanitizer. */
-static void a_thread_may_ask_a_handle_during_a_move(void **state)
+TEST(a_thread_may_ask_a_handle_during_a_move, LIVE_PATIENT)
 {
     dlock_lock other = DLOCK_INIT;
     FRESH(struct asker, asker);
@@ -176,7 +176,7 @@ static void move_and_linger(dlock_lock *lock, void *to)
     has_returned = true;
 }
 
-static void a_move_waits_for_on_lost(void **state)
+TEST(a_move_waits_for_on_lost, LIVE_PATIENT)
 {
     dlock_lock first = DLOCK_INIT;
     dlock_lock from = DLOCK_INIT;
@@ -209,7 +209,7 @@ static int reopen_in_child(void *argument)
 }
 
 /* A visitor at the time of the fork never leaves in the child. */
-static void a_child_closes_and_opens_whatever_other_threads_were_doing(void **state)
+TEST(a_child_closes_and_opens_whatever_other_threads_were_doing, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     dlocki_visit visit;
@@ -237,11 +237,10 @@ static void *open_many(void *factories)
     return NULL;
 }
 
-static void factories_that_open_at_once_get_a_life_each(void **state)
+TEST(factories_that_open_at_once_get_a_life_each)
 {
     dlock_factory *factories[THREADS][ROUNDS];
     pthread_t threads[THREADS];
-    (void)state;
     for (int i = 0; i < THREADS; i++) {
         assert_int_equal(pthread_create(&threads[i], NULL, open_many, factories[i]), 0);
     }
@@ -256,14 +255,5 @@ static void factories_that_open_at_once_get_a_life_each(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        LIVE_PATIENT(the_close_waits_for_a_thread_that_reads_a_record),
-        LIVE_PATIENT(threads_use_their_handles_during_and_after_the_close),
-        LIVE_PATIENT(a_thread_sees_its_fence_while_the_record_is_reclaimed),
-        LIVE_PATIENT(a_thread_may_ask_a_handle_during_a_move),
-        LIVE_PATIENT(a_move_waits_for_on_lost),
-        LIVE_PATIENT(a_child_closes_and_opens_whatever_other_threads_were_doing),
-        cmocka_unit_test(factories_that_open_at_once_get_a_life_each),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

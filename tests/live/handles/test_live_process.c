@@ -73,7 +73,7 @@ static int person(void *argument)
     return 0;
 }
 
-static void processes_exclude_each_other_and_their_fences_grow(void **state)
+TEST(processes_exclude_each_other_and_their_fences_grow, LIVE)
 {
     struct live *live = live_of(state);
     struct witness *witness = witness_new(live);
@@ -102,7 +102,7 @@ static int careless_person(void *argument)
 }
 
 /* The witness sees what it is there to see. */
-static void control_without_the_lock_the_witness_sees_overlaps(void **state)
+TEST(control_without_the_lock_the_witness_sees_overlaps, LIVE)
 {
     struct live *live = live_of(state);
     struct witness *witness = witness_new(live);
@@ -141,7 +141,7 @@ static void *sharer_body(void *argument)
     return NULL;
 }
 
-static void threads_that_share_a_factory_exclude_each_other(void **state)
+TEST(threads_that_share_a_factory_exclude_each_other, LIVE)
 {
     enum { THREADS = 6 };
     struct live *live = live_of(state);
@@ -189,7 +189,7 @@ static int sleepy_holder(void *argument)
     return 0;
 }
 
-static void a_process_stopped_beyond_its_lease_knows_at_its_first_question(void **state)
+TEST(a_process_stopped_beyond_its_lease_knows_at_its_first_question, LIVE)
 {
     struct live *live = live_of(state);
     struct witness *witness = witness_new(live);
@@ -225,7 +225,7 @@ static int killed_holder(void *argument)
     return 0;
 }
 
-static void a_killed_holder_is_followed_when_its_lease_has_ended(void **state)
+TEST(a_killed_holder_is_followed_when_its_lease_has_ended, LIVE)
 {
     struct live *live = live_of(state);
     struct witness *witness = witness_new(live);
@@ -256,7 +256,7 @@ static int hasty_process(void *argument)
     _exit(0);
 }
 
-static void what_an_exiting_process_leaves_lapses_with_its_lease(void **state)
+TEST(what_an_exiting_process_leaves_lapses_with_its_lease, LIVE)
 {
     struct live *live = live_of(state);
     struct witness *witness = witness_new(live);
@@ -301,7 +301,7 @@ static int heir(void *argument)
 }
 
 /* Several children, one after the other: none of them changes anything for the parent. */
-static void a_forked_child_holds_nothing_sends_nothing_and_leaves_the_parent_alone(void **state)
+TEST(a_forked_child_holds_nothing_sends_nothing_and_leaves_the_parent_alone, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -338,7 +338,7 @@ static int heir_with_a_factory_of_its_own(void *argument)
     return 0;
 }
 
-static void a_forked_child_may_open_a_factory_of_its_own(void **state)
+TEST(a_forked_child_may_open_a_factory_of_its_own, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -524,7 +524,7 @@ static void check_family(struct live *live, enum stand stand)
     }
 }
 
-static void a_child_with_another_process_id_is_recognised(void **state)
+TEST(a_child_with_another_process_id_is_recognised, LIVE)
 {
     struct live *live = live_of(state);
     check_family(live, AS_USUAL);
@@ -532,7 +532,7 @@ static void a_child_with_another_process_id_is_recognised(void **state)
     live_end(live);
 }
 
-static void a_child_with_its_parents_process_id_is_recognised(void **state)
+TEST(a_child_with_its_parents_process_id_is_recognised, LIVE)
 {
     struct live *live = live_of(state);
     check_family(live, ALL_ARE_ONE);
@@ -556,7 +556,7 @@ static void worker_end(pid_t pid)
     assert_int_equal(child_wait(pid), 128 + SIGKILL);
 }
 
-static void close_ends_connections_that_a_worker_has_inherited(void **state)
+TEST(close_ends_connections_that_a_worker_has_inherited, LIVE_CLOSED)
 {
     static const dlock_options kept = {.expiry_ms = 30000, .auto_renew = true};
     struct live *live = live_of(state);
@@ -585,7 +585,7 @@ static void close_ends_connections_that_a_worker_has_inherited(void **state)
 }
 
 /* The same for one that is given up in between, since the server was silent. */
-static void a_connection_that_is_given_up_ends_though_a_worker_has_it(void **state)
+TEST(a_connection_that_is_given_up_ends_though_a_worker_has_it, LIVE)
 {
     static const dlock_config hasty = {.command_timeout_ms = SHORT_MS};
     struct live *live = live_of(state);
@@ -612,7 +612,7 @@ static int tidy_worker(void *argument)
 }
 
 /* Neither the commands nor the inbox: what is taken away is still told at once. */
-static void a_workers_close_cuts_nothing(void **state)
+TEST(a_workers_close_cuts_nothing, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (int by_loop = 0; by_loop < 2; by_loop++) {
@@ -662,7 +662,7 @@ static int careless_leaver(void *argument)
     return 0;
 }
 
-static void a_process_that_ends_without_close_leaves_the_lease(void **state)
+TEST(a_process_that_ends_without_close_leaves_the_lease, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -700,7 +700,7 @@ static void inherited_descriptors(char *list, size_t size)
     assert_true(length > 0);
 }
 
-static void a_program_we_execute_inherits_nothing_of_ours(void **state)
+TEST(a_program_we_execute_inherits_nothing_of_ours, LIVE)
 {
     struct live *live = live_of(state);
     char before[1024];
@@ -771,7 +771,7 @@ static void warm_up(struct live *live)
 }
 
 /* While it pauses, and while it waits for a server that does not answer. */
-static void a_cancel_ends_a_pending_acquire_at_once_and_leaves_nothing(void **state)
+TEST(a_cancel_ends_a_pending_acquire_at_once_and_leaves_nothing, LIVE)
 {
     static const struct {
         bool by_signal;
@@ -820,7 +820,7 @@ static void a_cancel_ends_a_pending_acquire_at_once_and_leaves_nothing(void **st
     live_end(live);
 }
 
-static void a_cancel_with_nothing_pending_is_not_remembered(void **state)
+TEST(a_cancel_with_nothing_pending_is_not_remembered, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -846,7 +846,7 @@ static void on_tick(int number)
     (void)number;
 }
 
-static void signals_neither_end_nor_stretch_a_wait(void **state)
+TEST(signals_neither_end_nor_stretch_a_wait, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -893,7 +893,7 @@ static int64_t precisely(void)
 
 /* Begun at any moment of a millisecond, by a call and by a loop: a program that was promised five
  * milliseconds gets no less. */
-static void a_wait_never_ends_before_its_time(void **state)
+TEST(a_wait_never_ends_before_its_time, LIVE_CLOSED)
 {
     enum { WAITS = 300 };
     struct live *live = live_of(state);
@@ -934,7 +934,7 @@ static void *waiter_body(void *argument)
     return NULL;
 }
 
-static void close_gives_back_what_is_held_and_cancels_who_waits(void **state)
+TEST(close_gives_back_what_is_held_and_cancels_who_waits, LIVE)
 {
     enum { WAITERS = 3 };
     struct live *live = live_of(state);
@@ -963,7 +963,7 @@ static void close_gives_back_what_is_held_and_cancels_who_waits(void **state)
     live_end(live);
 }
 
-static void close_makes_held_handles_unused(void **state)
+TEST(close_makes_held_handles_unused, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -984,7 +984,7 @@ static void close_makes_held_handles_unused(void **state)
 }
 
 /* It is not known to the factory any more, which cannot tell it that it is gone. */
-static void a_handle_whose_release_failed_may_be_asked_after_close(void **state)
+TEST(a_handle_whose_release_failed_may_be_asked_after_close, LIVE)
 {
     static const dlock_config hasty = {.connect_timeout_ms = SHORT_MS,
                                        .command_timeout_ms = SHORT_MS};
@@ -1007,7 +1007,7 @@ static void a_handle_whose_release_failed_may_be_asked_after_close(void **state)
 }
 
 /* The scope's end: whatever became of the lock, at most one release, and never a crash. */
-static void a_scope_releases_what_it_still_holds(void **state)
+TEST(a_scope_releases_what_it_still_holds, LIVE)
 {
     struct live *live = live_of(state);
     for (int i = 0; i < 4; i++) {
@@ -1043,30 +1043,5 @@ static void a_scope_releases_what_it_still_holds(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(processes_exclude_each_other_and_their_fences_grow),
-        LIVE(control_without_the_lock_the_witness_sees_overlaps),
-        LIVE(threads_that_share_a_factory_exclude_each_other),
-        LIVE(a_process_stopped_beyond_its_lease_knows_at_its_first_question),
-        LIVE(a_killed_holder_is_followed_when_its_lease_has_ended),
-        LIVE(what_an_exiting_process_leaves_lapses_with_its_lease),
-        LIVE(a_forked_child_holds_nothing_sends_nothing_and_leaves_the_parent_alone),
-        LIVE(a_forked_child_may_open_a_factory_of_its_own),
-        LIVE(a_child_with_another_process_id_is_recognised),
-        LIVE(a_child_with_its_parents_process_id_is_recognised),
-        LIVE_CLOSED(close_ends_connections_that_a_worker_has_inherited),
-        LIVE(a_connection_that_is_given_up_ends_though_a_worker_has_it),
-        LIVE_CLOSED(a_workers_close_cuts_nothing),
-        LIVE(a_process_that_ends_without_close_leaves_the_lease),
-        LIVE(a_program_we_execute_inherits_nothing_of_ours),
-        LIVE(a_cancel_ends_a_pending_acquire_at_once_and_leaves_nothing),
-        LIVE(a_cancel_with_nothing_pending_is_not_remembered),
-        LIVE(signals_neither_end_nor_stretch_a_wait),
-        LIVE_CLOSED(a_wait_never_ends_before_its_time),
-        LIVE(close_gives_back_what_is_held_and_cancels_who_waits),
-        LIVE(close_makes_held_handles_unused),
-        LIVE(a_handle_whose_release_failed_may_be_asked_after_close),
-        LIVE(a_scope_releases_what_it_still_holds),
-    };
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

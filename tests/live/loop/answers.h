@@ -1,6 +1,6 @@
 /* A blocking call and an event loop get the same answers. */
 
-static void a_free_key_is_acquired_and_given_back_once(void **state)
+TEST(a_free_key_is_acquired_and_given_back_once, LIVE)
 {
     struct live *live = live_of(state);
     for (BOTH(way)) {
@@ -17,7 +17,7 @@ static void a_free_key_is_acquired_and_given_back_once(void **state)
     live_end(live);
 }
 
-static void a_held_key_is_busy_for_who_does_not_wait(void **state)
+TEST(a_held_key_is_busy_for_who_does_not_wait, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);
@@ -38,7 +38,7 @@ static void a_held_key_is_busy_for_who_does_not_wait(void **state)
     live_end(live);
 }
 
-static void a_wait_ends_with_a_timeout_and_leaves_no_ticket(void **state)
+TEST(a_wait_ends_with_a_timeout_and_leaves_no_ticket, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);
@@ -58,7 +58,7 @@ static void a_wait_ends_with_a_timeout_and_leaves_no_ticket(void **state)
 }
 
 /* The lease is so long that nothing but the hand-off can end the wait. */
-static void a_wait_ends_with_the_release_of_the_one_before(void **state)
+TEST(a_wait_ends_with_the_release_of_the_one_before, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);
@@ -83,7 +83,7 @@ static void a_wait_ends_with_the_release_of_the_one_before(void **state)
     live_end(live);
 }
 
-static void an_extend_lengthens_what_is_held_and_only_that(void **state)
+TEST(an_extend_lengthens_what_is_held_and_only_that, LIVE)
 {
     struct live *live = live_of(state);
     for (BOTH(way)) {
@@ -107,7 +107,7 @@ static void an_extend_lengthens_what_is_held_and_only_that(void **state)
     live_end(live);
 }
 
-static void a_lapsed_lock_is_lost_to_extend_and_release(void **state)
+TEST(a_lapsed_lock_is_lost_to_extend_and_release, LIVE)
 {
     struct live *live = live_of(state);
     for (BOTH(way)) {
@@ -127,7 +127,7 @@ static void a_lapsed_lock_is_lost_to_extend_and_release(void **state)
     live_end(live);
 }
 
-static void a_refusal_and_a_dead_server_have_the_same_codes(void **state)
+TEST(a_refusal_and_a_dead_server_have_the_same_codes, LIVE)
 {
     struct live *live = live_of(state);
     for (BOTH(way)) {

@@ -54,7 +54,7 @@ static void caller_end(struct caller *caller)
 }
 
 /* The other thread reads for both, but `done` is not its to call. */
-static void a_blocked_call_drives_starts_but_never_calls_their_done(void **state)
+TEST(a_blocked_call_drives_starts_but_never_calls_their_done, LIVE)
 {
     enum { COUNT = 4 };
     struct live *live = live_of(state);
@@ -108,7 +108,7 @@ static void a_blocked_call_drives_starts_but_never_calls_their_done(void **state
 }
 
 /* A bound of a start ends on time, although somebody else sleeps in the engine. */
-static void a_start_ends_on_time_beside_a_blocked_call(void **state)
+TEST(a_start_ends_on_time_beside_a_blocked_call, LIVE)
 {
     struct live *live = live_of(state);
     static struct caller blocked;
@@ -136,7 +136,7 @@ static void a_start_ends_on_time_beside_a_blocked_call(void **state)
 }
 
 /* The loop reads for the blocked call, too, and must wake it: nothing else will, for seconds. */
-static void a_blocked_call_beside_a_loop_is_never_late(void **state)
+TEST(a_blocked_call_beside_a_loop_is_never_late, LIVE)
 {
     struct live *live = live_of(state);
     dlock_config config = {.command_timeout_ms = 10000};
@@ -180,7 +180,7 @@ static void doze(int signal)
 }
 
 /* Who waits for all was woken, and does not get a processor: that is nothing to turn for. */
-static void a_loop_does_not_spin_until_a_woken_thread_has_its_turn(void **state)
+TEST(a_loop_does_not_spin_until_a_woken_thread_has_its_turn, LIVE)
 {
     struct live *live = live_of(state);
     static struct caller caller;
@@ -211,7 +211,7 @@ static void slow_event(const dlock_event *event, void *user)
 
 /* A callback takes its time in another thread, and more has happened meanwhile that is to be told
  * after it: that is nothing for dlock_process to do. */
-static void a_loop_does_not_spin_while_another_thread_is_in_a_callback(void **state)
+TEST(a_loop_does_not_spin_while_another_thread_is_in_a_callback, LIVE)
 {
     struct live *live = live_of(state);
     atomic_int inside = 0;
@@ -251,7 +251,7 @@ static void *turn_until_told(void *argument)
 
 /* A `done` takes its time in one thread: another one that turns the loop neither spins nor stands
  * idle, but reads, renews, and is through with a call when that `done` is. */
-static void a_long_done_in_one_thread_does_not_keep_another_from_driving(void **state)
+TEST(a_long_done_in_one_thread_does_not_keep_another_from_driving, LIVE)
 {
     static const dlock_options renewed = {.expiry_ms = 600, .auto_renew = true};
     struct live *live = live_of(state);
@@ -278,7 +278,7 @@ static void a_long_done_in_one_thread_does_not_keep_another_from_driving(void **
 }
 
 /* Threads that call and a loop that starts, on keys of their own and on one together. */
-static void blocking_threads_and_a_loop_all_get_on(void **state)
+TEST(blocking_threads_and_a_loop_all_get_on, LIVE)
 {
     enum { THREADS = 4, STARTS = 8, ROUNDS = 400 / SLOWER };
     struct live *live = live_of(state);
@@ -329,7 +329,7 @@ static void blocking_threads_and_a_loop_all_get_on(void **state)
 }
 
 /* In one thread: a call between start and done drives, and leaves `done` to process. */
-static void a_call_between_start_and_done_leaves_done_to_process(void **state)
+TEST(a_call_between_start_and_done_leaves_done_to_process, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock started = DLOCK_INIT;

@@ -2,7 +2,7 @@
 
 /* ---------------------------------------------------------- when `done` is called, and when not */
 
-static void a_start_that_is_false_never_calls_done(void **state)
+TEST(a_start_that_is_false_never_calls_done, LIVE)
 {
     static const dlock_options nonsense[] = {
         {.expiry_ms = 1}, {.retry_count = -2}, {.retry_delay_ms = -1}, {.wait_ms = -2}};
@@ -58,7 +58,7 @@ static bool start_verb(int verb, dlock_factory *factory, dlock_lock *lock, struc
     }
 }
 
-static void done_is_called_once_and_only_from_process(void **state)
+TEST(done_is_called_once_and_only_from_process, LIVE)
 {
     struct live *live = live_of(state);
     for (int i = 0; i < 50; i++) {
@@ -85,7 +85,7 @@ static void done_is_called_once_and_only_from_process(void **state)
 }
 
 /* A handle with a call under way is nobody else's. */
-static void a_pending_handle_is_left_alone(void **state)
+TEST(a_pending_handle_is_left_alone, LIVE)
 {
     struct live *live = live_of(state);
     struct told told = {0};
@@ -126,7 +126,7 @@ static void a_pending_handle_is_left_alone(void **state)
 }
 
 /* Neither a start nor dlock_process waits for anybody. */
-static void starts_and_process_never_block(void **state)
+TEST(starts_and_process_never_block, LIVE)
 {
     enum { COUNT = 40 };
     struct live *live = live_of(state);
@@ -215,7 +215,7 @@ static void churn_done(dlock_lock *lock, bool answer, void *user)
     churn.depth--;
 }
 
-static void starts_inside_done_need_no_recursion_and_no_stack(void **state)
+TEST(starts_inside_done_need_no_recursion_and_no_stack, LIVE)
 {
     enum { HANDLES = 16 };
     struct live *live = live_of(state);
@@ -278,7 +278,7 @@ static void try_again(dlock_lock *lock, bool answer, void *user)
 }
 
 /* Else a program that tries again at once would never leave dlock_process. */
-static void what_done_starts_is_told_in_the_next_turn(void **state)
+TEST(what_done_starts_is_told_in_the_next_turn, LIVE)
 {
     struct live *live = live_of(state);
     struct stubborn stubborn = {0};
@@ -303,7 +303,7 @@ static void free_it(dlock_lock *lock, bool answer, void *user)
     atomic_fetch_add((atomic_int *)user, 1);
 }
 
-static void a_handle_may_be_freed_inside_done(void **state)
+TEST(a_handle_may_be_freed_inside_done, LIVE)
 {
     struct live *live = live_of(state);
     atomic_int count = 0;

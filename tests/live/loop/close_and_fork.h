@@ -19,7 +19,7 @@ static void start_again(dlock_lock *lock, bool answer, void *user)
     }
 }
 
-static void close_answers_every_start_with_cancelled_once(void **state)
+TEST(close_answers_every_start_with_cancelled_once, LIVE)
 {
     enum { COUNT = 40 };
     struct live *live = live_of(state);
@@ -112,7 +112,7 @@ static void lost_and_free(dlock_lock *lock, void *user)
 }
 
 /* The answer was read by somebody else's call, and is told by dlock_close. */
-static void a_handle_that_is_given_back_inside_of_close_may_be_freed(void **state)
+TEST(a_handle_that_is_given_back_inside_of_close_may_be_freed, LIVE)
 {
     enum { COUNT = 5 };
     struct live *live = live_of(state);
@@ -195,7 +195,7 @@ static int heir(void *argument)
 }
 
 /* The parent's set of descriptors is the child's too: what is removed there is gone here. */
-static void a_forked_child_changes_nothing_in_its_parents_loop(void **state)
+TEST(a_forked_child_changes_nothing_in_its_parents_loop, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);

@@ -1,6 +1,6 @@
 /* When the descriptor of a factory becomes readable, and when it stays quiet. */
 
-static void the_descriptor_is_one_quiet_and_not_inherited(void **state)
+TEST(the_descriptor_is_one_quiet_and_not_inherited, LIVE)
 {
     struct live *live = live_of(state);
     int fd = dlock_fd(live->factory);
@@ -21,7 +21,7 @@ static void the_descriptor_is_one_quiet_and_not_inherited(void **state)
     live_end(live);
 }
 
-static void the_descriptor_wakes_when_a_wait_ends(void **state)
+TEST(the_descriptor_wakes_when_a_wait_ends, LIVE)
 {
     static const int64_t waits[] = {1, 50, SHORT_MS, 2 * SHORT_MS};
     struct live *live = live_of(state);
@@ -39,7 +39,7 @@ static void the_descriptor_wakes_when_a_wait_ends(void **state)
     live_end(live);
 }
 
-static void the_descriptor_wakes_when_a_grant_arrives(void **state)
+TEST(the_descriptor_wakes_when_a_grant_arrives, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);
@@ -63,7 +63,7 @@ static void the_descriptor_wakes_when_a_grant_arrives(void **state)
 }
 
 /* A third of the lease after the grant, the lease is renewed: nothing but the timer says so. */
-static void the_descriptor_wakes_when_a_renewal_is_due(void **state)
+TEST(the_descriptor_wakes_when_a_renewal_is_due, LIVE)
 {
     struct live *live = live_of(state);
     dlock_options options = {.expiry_ms = 6000, .auto_renew = true};
@@ -84,7 +84,7 @@ static void the_descriptor_wakes_when_a_renewal_is_due(void **state)
     live_end(live);
 }
 
-static void the_descriptor_wakes_when_validity_ends(void **state)
+TEST(the_descriptor_wakes_when_validity_ends, LIVE)
 {
     struct live *live = live_of(state);
     struct losses losses = {0};
@@ -101,7 +101,7 @@ static void the_descriptor_wakes_when_validity_ends(void **state)
 }
 
 /* Nothing can be sent, or needs to be: the answer is known at once, and only `done` is due. */
-static void the_descriptor_wakes_for_an_answer_that_is_known_at_once(void **state)
+TEST(the_descriptor_wakes_for_an_answer_that_is_known_at_once, LIVE)
 {
     enum { REFUSED_CONNECTION, FAIL_OPEN, EXTEND_DEGRADED, RELEASE_DEGRADED, CASES };
     struct live *live = live_of(state);
@@ -138,7 +138,7 @@ static void on_signal(int number)
     dlock_cancel(cancelled_by_signal);
 }
 
-static void the_descriptor_wakes_for_a_cancel_of_a_thread_or_a_signal(void **state)
+TEST(the_descriptor_wakes_for_a_cancel_of_a_thread_or_a_signal, LIVE)
 {
     struct live *live = live_of(state);
     struct sigaction action;
@@ -173,7 +173,7 @@ static void the_descriptor_wakes_for_a_cancel_of_a_thread_or_a_signal(void **sta
 
 /* Two seconds of waiting cost a handful of turns; so do two seconds of holding, of a connection
  * that the server closed, and of a server that is not there. */
-static void an_idle_loop_does_not_spin(void **state)
+TEST(an_idle_loop_does_not_spin, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);

@@ -16,7 +16,7 @@ static void note_order(dlock_lock *lock, bool answer, void *user)
     atomic_fetch_add(entry->count, 1);
 }
 
-static void overdue_timers_are_served_in_their_order(void **state)
+TEST(overdue_timers_are_served_in_their_order, LIVE)
 {
     enum { COUNT = 5 };
     static const int64_t waits[COUNT] = {300, 100, 500, 200, 400};
@@ -49,7 +49,7 @@ static void overdue_timers_are_served_in_their_order(void **state)
 }
 
 /* Its renewal was due in between. What validity has left is not won back. */
-static void a_lock_whose_loop_slept_beyond_its_validity_is_lost_and_told_once(void **state)
+TEST(a_lock_whose_loop_slept_beyond_its_validity_is_lost_and_told_once, LIVE)
 {
     struct live *live = live_of(state);
     for (int renewed = 0; renewed < 2; renewed++) {
@@ -83,7 +83,7 @@ static void a_lock_whose_loop_slept_beyond_its_validity_is_lost_and_told_once(vo
 }
 
 /* Granted and lapsed while nobody processed: it is no grant any more. It lines up again. */
-static void a_grant_that_was_slept_through_is_no_grant(void **state)
+TEST(a_grant_that_was_slept_through_is_no_grant, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);

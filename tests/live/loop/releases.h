@@ -1,6 +1,6 @@
 /* Releases that are started without a callback. */
 
-static void a_release_without_callback_frees_the_handle_at_once_and_the_key_soon(void **state)
+TEST(a_release_without_callback_frees_the_handle_at_once_and_the_key_soon, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -26,7 +26,7 @@ static void a_release_without_callback_frees_the_handle_at_once_and_the_key_soon
     live_end(live);
 }
 
-static void a_release_without_callback_is_paid_by_close_at_the_latest(void **state)
+TEST(a_release_without_callback_is_paid_by_close_at_the_latest, LIVE)
 {
     struct live *live = live_of(state);
     for (int i = 0; i < 2; i++) {
@@ -49,7 +49,7 @@ static void a_release_without_callback_is_paid_by_close_at_the_latest(void **sta
 }
 
 /* The debt outlives the connection. */
-static void a_release_without_callback_survives_a_broken_connection(void **state)
+TEST(a_release_without_callback_survives_a_broken_connection, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -63,7 +63,7 @@ static void a_release_without_callback_survives_a_broken_connection(void **state
 }
 
 /* It serves who waits, as any other release does. */
-static void a_release_without_callback_hands_the_lock_over(void **state)
+TEST(a_release_without_callback_hands_the_lock_over, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);

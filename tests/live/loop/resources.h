@@ -58,7 +58,7 @@ static void round_of(struct live *live, int i, dlock_lock *lock)
     }
 }
 
-static void ten_thousand_rounds_leave_nothing_behind(void **state)
+TEST(ten_thousand_rounds_leave_nothing_behind, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);
@@ -125,7 +125,7 @@ static int frugal_heir(void *argument)
 }
 
 /* Connections that are up, a call under way, something owed, something not yet told. */
-static void a_forked_child_gives_back_all_its_memory(void **state)
+TEST(a_forked_child_gives_back_all_its_memory, LIVE)
 {
     struct live *live = live_of(state);
     struct heap heap = {0};
@@ -153,7 +153,7 @@ static void a_forked_child_gives_back_all_its_memory(void **state)
     live_end(live);
 }
 
-static void connecting_again_and_again_leaves_no_memory(void **state)
+TEST(connecting_again_and_again_leaves_no_memory, LIVE)
 {
     struct live *live = live_of(state);
     struct heap heap = {0};
@@ -202,7 +202,7 @@ static void line_done(dlock_lock *lock, bool answer, void *user)
     line.wrong += dlock_release_start(lock, NULL, NULL) ? 0 : 1;
 }
 
-static void a_thousand_that_wait_in_one_thread_are_served_in_order(void **state)
+TEST(a_thousand_that_wait_in_one_thread_are_served_in_order, LIVE)
 {
     enum { COUNT = 1000 };
     struct live *live = live_of(state);

@@ -8,7 +8,7 @@
 
 enum { FDS_MAX = 256 };
 
-static void the_descriptor_is_quiet_after_the_reply_was_processed(void **state)
+TEST(the_descriptor_is_quiet_after_the_reply_was_processed, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     dlock_config config = {.command_timeout_ms = 60000, .connect_timeout_ms = 60000};
@@ -20,7 +20,7 @@ static void the_descriptor_is_quiet_after_the_reply_was_processed(void **state)
     live_end(live);
 }
 
-static void a_timer_that_has_fired_stays_due_until_it_is_processed(void **state)
+TEST(a_timer_that_has_fired_stays_due_until_it_is_processed, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = live->factory;
@@ -53,7 +53,7 @@ static int count_descriptors(void *unused)
     return descriptors();
 }
 
-static void a_child_closes_all_descriptors_of_the_factory_and_none_of_its_own(void **state)
+TEST(a_child_closes_all_descriptors_of_the_factory_and_none_of_its_own, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     live_end(live);
@@ -101,7 +101,7 @@ static int reuse_all_numbers_and_close(void *argument)
     return before - descriptors();
 }
 
-static void a_child_keeps_whatever_it_has_opened_on_the_same_numbers(void **state)
+TEST(a_child_keeps_whatever_it_has_opened_on_the_same_numbers, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(dlock_lock, lock);
@@ -136,7 +136,7 @@ static int cancel_with_a_file_on_every_number(void *factory)
     return lseek(file, 0, SEEK_END) != 0;
 }
 
-static void a_child_that_cancels_its_parents_call_writes_nothing(void **state)
+TEST(a_child_that_cancels_its_parents_call_writes_nothing, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     dlock_options options = {.cancel_token = &token};
@@ -172,7 +172,7 @@ static int open_and_detach(void *unused)
     return 0;
 }
 
-static void a_daemon_closes_the_descriptors_after_its_parent_has_exited(void **state)
+TEST(a_daemon_closes_the_descriptors_after_its_parent_has_exited, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     char left = -1;
@@ -187,7 +187,7 @@ static void a_daemon_closes_the_descriptors_after_its_parent_has_exited(void **s
 }
 #endif
 
-static void every_descriptor_is_closed_on_exec(void **state)
+TEST(every_descriptor_is_closed_on_exec, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     dlock_options options = {.auto_renew = true};
@@ -206,10 +206,9 @@ static void every_descriptor_is_closed_on_exec(void **state)
     live_end(live);
 }
 
-static void a_full_socket_pair_does_not_block_and_is_drained_at_once(void **state)
+TEST(a_full_socket_pair_does_not_block_and_is_drained_at_once)
 {
     int fds[2];
-    (void)state;
     assert_int_equal(dlocki_wake_pair(NULL, fds), 0);
     struct pollfd reader = {fds[0], POLLIN, 0};
     assert_true(fcntl(fds[0], F_GETFL) & fcntl(fds[1], F_GETFL) & O_NONBLOCK);
@@ -236,26 +235,12 @@ static int draw_without_descriptors(void *unused)
     return setrlimit(RLIMIT_NOFILE, &old);
 }
 
-static void random_bytes_need_no_descriptor(void **state)
+TEST(random_bytes_need_no_descriptor)
 {
-    (void)state;
     assert_int_equal(child_wait(child_start(draw_without_descriptors, NULL)), 0);
 }
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE_CLOSED(the_descriptor_is_quiet_after_the_reply_was_processed),
-        LIVE_CLOSED(a_timer_that_has_fired_stays_due_until_it_is_processed),
-        LIVE_CLOSED(a_child_closes_all_descriptors_of_the_factory_and_none_of_its_own),
-        LIVE_CLOSED(a_child_keeps_whatever_it_has_opened_on_the_same_numbers),
-        LIVE_CLOSED(a_child_that_cancels_its_parents_call_writes_nothing),
-#ifndef DLOCKI_BSD
-        LIVE_CLOSED(a_daemon_closes_the_descriptors_after_its_parent_has_exited),
-#endif
-        LIVE_CLOSED(every_descriptor_is_closed_on_exec),
-        cmocka_unit_test(a_full_socket_pair_does_not_block_and_is_drained_at_once),
-        cmocka_unit_test(random_bytes_need_no_descriptor),
-    };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 3);
+    return run_side_by_side(3);
 }

@@ -1,6 +1,6 @@
 /* Threads that share a factory. */
 
-static void sixty_four_threads_with_keys_of_their_own_share_a_connection(void **state)
+TEST(sixty_four_threads_with_keys_of_their_own_share_a_connection, LIVE)
 {
     enum { THREADS = 64 };
     struct live *live = live_of(state);
@@ -62,7 +62,7 @@ static void *diner_body(void *argument)
     return NULL;
 }
 
-static void sixteen_threads_on_one_key_exclude_each_other_and_all_are_served(void **state)
+TEST(sixteen_threads_on_one_key_exclude_each_other_and_all_are_served, LIVE)
 {
     enum { THREADS = 16, ROUNDS = 60 };
     struct live *live = live_of(state);
@@ -91,7 +91,7 @@ static void sixteen_threads_on_one_key_exclude_each_other_and_all_are_served(voi
 
 /* The first to wait reads for all. When its own call is over, another must read, or nobody is ever
  * told anything: the leases are so long that only a message can end the waiting. */
-static void a_leader_whose_call_ends_passes_the_lead_on(void **state)
+TEST(a_leader_whose_call_ends_passes_the_lead_on, LIVE)
 {
     enum { GRANTED, TIMED_OUT, CANCELLED, ENDINGS };
     struct live *live = live_of(state);
@@ -145,7 +145,7 @@ static void a_leader_whose_call_ends_passes_the_lead_on(void **state)
 }
 
 /* Whoever leads: those who sleep are woken by what the leader reads for them. */
-static void a_leader_wakes_the_others(void **state)
+TEST(a_leader_wakes_the_others, LIVE)
 {
     enum { THREADS = 8 };
     struct live *live = live_of(state);
@@ -183,7 +183,7 @@ static void a_leader_wakes_the_others(void **state)
 }
 
 /* Waiting in line, asking a server that does not answer, acquiring and releasing all the time. */
-static void close_beside_blocked_calls_ends_them_and_waits_until_they_have_left(void **state)
+TEST(close_beside_blocked_calls_ends_them_and_waits_until_they_have_left, LIVE)
 {
     enum { WAITERS = 12, BUSY = 4, FEW = 3 };
     struct live *live = live_of(state);

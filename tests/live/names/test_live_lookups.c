@@ -75,7 +75,7 @@ static void await_threads(int count)
 }
 
 /* A daemon may close its standard input, call dlock, and expect open() to return 0. */
-static void a_routine_lookup_leaves_a_closed_descriptor_free(void **state)
+TEST(a_routine_lookup_leaves_a_closed_descriptor_free, LIVE_CLOSED)
 {
     struct live *live = begin(state, "db.test");
     assert_true(dlock_acquire(live->factory, &lock, "k", NULL));
@@ -100,7 +100,7 @@ static void a_routine_lookup_leaves_a_closed_descriptor_free(void **state)
     assert_true(is_free || has_waited_in_full);
 }
 
-static void numeric_addresses_and_sockets_start_no_thread(void **state)
+TEST(numeric_addresses_and_sockets_start_no_thread, LIVE_CLOSED)
 {
     for (int i = 0; i < 3; i++) {
         struct live *live = begin(state, i == 0 ? "127.0.0.1" : "[::1]");
@@ -113,7 +113,7 @@ static void numeric_addresses_and_sockets_start_no_thread(void **state)
     }
 }
 
-static void without_a_thread_the_lookup_blocks(void **state)
+TEST(without_a_thread_the_lookup_blocks, LIVE_CLOSED)
 {
     struct live *live = begin(state, "db.test");
     threadless = 1;
@@ -121,7 +121,7 @@ static void without_a_thread_the_lookup_blocks(void **state)
     assert_int_equal(unmasked, 1);
 }
 
-static void a_loop_runs_during_a_lookup_which_leaves_no_thread(void **state)
+TEST(a_loop_runs_during_a_lookup_which_leaves_no_thread, LIVE_CLOSED)
 {
     struct live *live = begin(state, "db.test");
     hangs = 1;
@@ -134,7 +134,7 @@ static void a_loop_runs_during_a_lookup_which_leaves_no_thread(void **state)
     await_threads(during - 1);
 }
 
-static void the_renewer_reconnects_while_a_lookup_hangs(void **state)
+TEST(the_renewer_reconnects_while_a_lookup_hangs, LIVE_CLOSED)
 {
     static const dlock_options renewed = {.auto_renew = true};
     struct live *live = begin(state, "db.test");
@@ -160,7 +160,7 @@ static int closes(void *factory)
     _exit(0);
 }
 
-static void neither_parent_nor_child_waits_for_a_lookup_to_close(void **state)
+TEST(neither_parent_nor_child_waits_for_a_lookup_to_close, LIVE_CLOSED)
 {
     struct live *live = begin(state, "db.test");
     int before = descriptors();
@@ -209,7 +209,14 @@ static void holder_stays(dlock_factory *factory, const struct member *wrong, con
     assert_int_equal(stats_of(factory).disconnects, 0);
 }
 
-static void a_holder_follows_its_name_only_to_another_master(void **state)
+static int fleet_teardown(void **state)
+{
+    int result = live_closing_teardown(state);
+    fleet_close(&fleet);
+    return result;
+}
+
+TEST(a_holder_follows_its_name_only_to_another_master, live_setup, fleet_teardown)
 {
     static const dlock_options lasting = {.expiry_ms = AMPLE_MS};
     static const struct fleet_plan calm = {.down_after_ms = AMPLE_MS};
@@ -230,24 +237,7 @@ static void a_holder_follows_its_name_only_to_another_master(void **state)
     assert_int_equal(server_integer(&live->server, "EXISTS k"), 1);
 }
 
-static int fleet_teardown(void **state)
-{
-    int result = live_closing_teardown(state);
-    fleet_close(&fleet);
-    return result;
-}
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        LIVE_CLOSED(a_routine_lookup_leaves_a_closed_descriptor_free),
-        LIVE_CLOSED(numeric_addresses_and_sockets_start_no_thread),
-        LIVE_CLOSED(without_a_thread_the_lookup_blocks),
-        LIVE_CLOSED(a_loop_runs_during_a_lookup_which_leaves_no_thread),
-        LIVE_CLOSED(the_renewer_reconnects_while_a_lookup_hangs),
-        LIVE_CLOSED(neither_parent_nor_child_waits_for_a_lookup_to_close),
-        cmocka_unit_test_setup_teardown(a_holder_follows_its_name_only_to_another_master,
-                                        live_setup, fleet_teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -32,7 +32,7 @@ static void close_factories(struct live *live, dlock_factory **factories, int co
 
 /* ----------------------------------------------------------------------------- order of service */
 
-static void who_came_first_is_served_first_and_fences_grow(void **state)
+TEST(who_came_first_is_served_first_and_fences_grow, LIVE)
 {
     enum { FACTORIES = 4, GUESTS = 12 };
     struct live *live = live_of(state);
@@ -71,7 +71,7 @@ static void who_came_first_is_served_first_and_fences_grow(void **state)
 }
 
 /* As if the first had come while the server's clock was an hour ahead: the others come behind. */
-static void the_line_grows_at_its_end_although_the_servers_clock_went_back(void **state)
+TEST(the_line_grows_at_its_end_although_the_servers_clock_went_back, LIVE)
 {
     struct live *live = live_of(state);
     static struct guest guests[4];
@@ -89,7 +89,7 @@ static void the_line_grows_at_its_end_although_the_servers_clock_went_back(void 
     live_end(live);
 }
 
-static void two_tickets_of_one_microsecond_are_both_served(void **state)
+TEST(two_tickets_of_one_microsecond_are_both_served, LIVE)
 {
     struct live *live = live_of(state);
     static struct guest guests[2];
@@ -129,7 +129,7 @@ static void *sharer_body(void *argument)
     return NULL;
 }
 
-static void threads_that_share_a_factory_are_served_in_order(void **state)
+TEST(threads_that_share_a_factory_are_served_in_order, LIVE)
 {
     enum { THREADS = 8 };
     struct live *live = live_of(state);
@@ -163,7 +163,7 @@ static void *observed_body(void *factory)
     return is_well ? factory : NULL;
 }
 
-static void another_thread_sees_the_progress_of_a_blocking_acquire(void **state)
+TEST(another_thread_sees_the_progress_of_a_blocking_acquire, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -190,7 +190,7 @@ static void another_thread_sees_the_progress_of_a_blocking_acquire(void **state)
 }
 
 /* A waiter without fence keeps its place among the others, and is given no number. */
-static void a_waiter_without_fence_stands_in_the_same_line(void **state)
+TEST(a_waiter_without_fence_stands_in_the_same_line, LIVE)
 {
     struct live *live = live_of(state);
     static struct guest guests[3];
@@ -215,7 +215,7 @@ static void a_waiter_without_fence_stands_in_the_same_line(void **state)
 
 /* The confirmation of SUBSCRIBE is kept back: until there is one, nobody may stand in line, for
  * nobody could tell him. The lock is given back meanwhile; he asks again once he can be told. */
-static void a_ticket_is_written_only_after_the_inbox_is_confirmed(void **state)
+TEST(a_ticket_is_written_only_after_the_inbox_is_confirmed, LIVE)
 {
     struct live *live = live_of(state);
     dlock_config config = {.command_timeout_ms = 2 * SHORT_MS};
@@ -247,7 +247,7 @@ static void a_ticket_is_written_only_after_the_inbox_is_confirmed(void **state)
 
 /* Two connections: the message may be there before the answer to the ask that lined up. Here that
  * answer never comes, so the waiter gets the lock with a new owner. */
-static void a_grant_that_overtakes_the_answer_to_its_ask_is_had(void **state)
+TEST(a_grant_that_overtakes_the_answer_to_its_ask_is_had, LIVE)
 {
     struct live *live = live_of(state);
     dlock_config config = {.command_timeout_ms = 2000};
@@ -276,7 +276,7 @@ static void a_grant_that_overtakes_the_answer_to_its_ask_is_had(void **state)
 }
 
 /* What a lost message looks like: the server says it is ours, and nobody told us. */
-static void a_grant_whose_message_was_lost_is_found_by_the_next_ask(void **state)
+TEST(a_grant_whose_message_was_lost_is_found_by_the_next_ask, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -301,7 +301,7 @@ static void a_grant_whose_message_was_lost_is_found_by_the_next_ask(void **state
     live_end(live);
 }
 
-static void a_deleted_queue_keeps_nobody_from_the_lock(void **state)
+TEST(a_deleted_queue_keeps_nobody_from_the_lock, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -324,7 +324,7 @@ static void a_deleted_queue_keeps_nobody_from_the_lock(void **state)
 
 /* The one in front loses its ticket, and writes it again when it asks, soon, because the lease that
  * it was told of was short: with the score it had, so that who came later is still behind. */
-static void a_ticket_that_was_taken_away_is_written_again_at_its_old_place(void **state)
+TEST(a_ticket_that_was_taken_away_is_written_again_at_its_old_place, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -351,7 +351,7 @@ static void a_ticket_that_was_taken_away_is_written_again_at_its_old_place(void 
 }
 
 /* The lease of a hand-off began at the server's release, not when its message was read. */
-static void a_hand_over_read_late_is_worth_only_what_is_left_of_it(void **state)
+TEST(a_hand_over_read_late_is_worth_only_what_is_left_of_it, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -374,7 +374,7 @@ static void a_hand_over_read_late_is_worth_only_what_is_left_of_it(void **state)
 }
 
 /* Given to one who did not look until the lease was over, and had by another meanwhile. */
-static void a_hand_over_read_too_late_is_none_and_who_missed_it_lines_up_anew(void **state)
+TEST(a_hand_over_read_too_late_is_none_and_who_missed_it_lines_up_anew, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -408,7 +408,7 @@ static void a_hand_over_read_too_late_is_none_and_who_missed_it_lines_up_anew(vo
 /* -------------------------------------------------------------------------------- a wait's ends */
 
 /* Ends at many moments of a wait, and who stands behind is served as if nobody had been there. */
-static void a_wait_that_ends_is_a_timeout_and_its_ticket_is_gone(void **state)
+TEST(a_wait_that_ends_is_a_timeout_and_its_ticket_is_gone, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -460,7 +460,7 @@ static void *blocked_body(void *argument)
     return NULL;
 }
 
-static void a_cancel_from_a_thread_ends_a_wait_and_takes_the_ticket_away(void **state)
+TEST(a_cancel_from_a_thread_ends_a_wait_and_takes_the_ticket_away, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -509,7 +509,7 @@ static void *signaller_body(void *argument)
     return NULL;
 }
 
-static void a_cancel_from_a_signal_handler_ends_a_wait_and_takes_the_ticket_away(void **state)
+TEST(a_cancel_from_a_signal_handler_ends_a_wait_and_takes_the_ticket_away, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -543,7 +543,7 @@ static void a_cancel_from_a_signal_handler_ends_a_wait_and_takes_the_ticket_away
 
 /* The lock is handed over, then cancelled, then the message is read: nothing is accepted after a
  * cancel, and who stands behind gets what was given too late. */
-static void a_grant_behind_a_cancel_is_given_to_the_next_in_line(void **state)
+TEST(a_grant_behind_a_cancel_is_given_to_the_next_in_line, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -572,7 +572,7 @@ static void a_grant_behind_a_cancel_is_given_to_the_next_in_line(void **state)
 }
 
 /* Both are allowed; neither may leave anything. */
-static void a_grant_read_behind_the_end_of_a_wait_is_had_or_given_on(void **state)
+TEST(a_grant_read_behind_the_end_of_a_wait_is_had_or_given_on, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -702,7 +702,7 @@ static void racer_stop(struct racer *racer, int rounds)
 }
 
 /* The moment of the release is moved to where half of the rounds end either way. */
-static void a_grant_that_races_the_end_of_a_wait_leaves_nobody_stuck(void **state)
+TEST(a_grant_that_races_the_end_of_a_wait_leaves_nobody_stuck, LIVE)
 {
     enum { ROUNDS = 1500 };
     struct live *live = live_of(state);
@@ -728,7 +728,7 @@ static void a_grant_that_races_the_end_of_a_wait_leaves_nobody_stuck(void **stat
 }
 
 /* The release is on its way, and the cancel comes a moment later. */
-static void a_grant_that_races_a_cancel_leaves_nobody_stuck(void **state)
+TEST(a_grant_that_races_a_cancel_leaves_nobody_stuck, LIVE)
 {
     enum { ROUNDS = 1000 };
     struct live *live = live_of(state);
@@ -762,7 +762,7 @@ static void a_grant_that_races_a_cancel_leaves_nobody_stuck(void **state)
 
 /* -------------------------------------------------------------------------- attempts and bounds */
 
-static void attempts_are_counted_and_paced_in_line_too(void **state)
+TEST(attempts_are_counted_and_paced_in_line_too, LIVE)
 {
     struct live *live = live_of(state);
     dlock_options counted = {.retry_count = 4};
@@ -785,7 +785,7 @@ static void attempts_are_counted_and_paced_in_line_too(void **state)
     live_end(live);
 }
 
-static void a_hand_over_uses_no_attempt(void **state)
+TEST(a_hand_over_uses_no_attempt, LIVE)
 {
     struct live *live = live_of(state);
     dlock_options counted = {.retry_count = 1, .retry_delay_ms = 30000};
@@ -806,7 +806,7 @@ static void a_hand_over_uses_no_attempt(void **state)
     live_end(live);
 }
 
-static void the_bound_that_ends_first_ends_the_wait(void **state)
+TEST(the_bound_that_ends_first_ends_the_wait, LIVE)
 {
     struct live *live = live_of(state);
     dlock_options time_first = {.retry_count = 1000, .wait_ms = SHORT_MS};
@@ -829,7 +829,7 @@ static void the_bound_that_ends_first_ends_the_wait(void **state)
 }
 
 /* One attempt does not wait, so it needs no ticket and no inbox. */
-static void one_attempt_leaves_no_ticket_and_opens_no_inbox(void **state)
+TEST(one_attempt_leaves_no_ticket_and_opens_no_inbox, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -890,7 +890,7 @@ static int worker(void *argument)
     return 0;
 }
 
-static void a_contended_acquisition_costs_two_scripts_and_a_ping(void **state)
+TEST(a_contended_acquisition_costs_two_scripts_and_a_ping, LIVE)
 {
     enum { TOTAL = WORKERS * WORKER_ROUNDS };
     struct live *live = live_of(state);
@@ -926,7 +926,7 @@ static void a_contended_acquisition_costs_two_scripts_and_a_ping(void **state)
     live_end(live);
 }
 
-static void who_waits_three_seconds_sends_a_handful_of_commands(void **state)
+TEST(who_waits_three_seconds_sends_a_handful_of_commands, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -983,7 +983,7 @@ static int heir(void *argument)
     return 0;
 }
 
-static void a_child_of_who_waits_sends_nothing_and_the_parent_is_served(void **state)
+TEST(a_child_of_who_waits_sends_nothing_and_the_parent_is_served, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -1023,7 +1023,7 @@ static int heir_of_a_blocked_thread(void *argument)
     return 0;
 }
 
-static void a_child_forked_beside_a_blocked_thread_leaves_it_in_line(void **state)
+TEST(a_child_forked_beside_a_blocked_thread_leaves_it_in_line, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -1047,7 +1047,7 @@ static void a_child_forked_beside_a_blocked_thread_leaves_it_in_line(void **stat
     live_end(live);
 }
 
-static void close_cancels_who_waits_and_leaves_no_ticket_and_no_inbox(void **state)
+TEST(close_cancels_who_waits_and_leaves_no_ticket_and_no_inbox, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -1073,7 +1073,7 @@ static void close_cancels_who_waits_and_leaves_no_ticket_and_no_inbox(void **sta
 }
 
 /* Waits that end in every way, six at a time: one inbox all the while, and nothing afterwards. */
-static void many_waits_with_mixed_endings_take_one_inbox_and_leave_nothing(void **state)
+TEST(many_waits_with_mixed_endings_take_one_inbox_and_leave_nothing, LIVE)
 {
     enum { ROUNDS = 12, GUESTS = 6 };
     struct live *live = live_of(state);
@@ -1118,7 +1118,7 @@ static void many_waits_with_mixed_endings_take_one_inbox_and_leave_nothing(void 
 /* ---------------------------------------------------------------------------- others at the key */
 
 /* Nobody tells who waits: it looks by itself, and who came first still is first. */
-static void a_foreign_holder_without_a_lease_is_followed_soon_and_in_order(void **state)
+TEST(a_foreign_holder_without_a_lease_is_followed_soon_and_in_order, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -1138,7 +1138,7 @@ static void a_foreign_holder_without_a_lease_is_followed_soon_and_in_order(void 
     live_end(live);
 }
 
-static void a_foreign_holders_lease_is_waited_for(void **state)
+TEST(a_foreign_holders_lease_is_waited_for, LIVE)
 {
     struct live *live = live_of(state);
     static struct guest guest[1];
@@ -1153,7 +1153,7 @@ static void a_foreign_holders_lease_is_waited_for(void **state)
 }
 
 /* Longer than any number that a script hands to a command as it is. */
-static void a_foreign_holders_lease_may_be_of_any_length(void **state)
+TEST(a_foreign_holders_lease_may_be_of_any_length, LIVE)
 {
     static const char *const leases[] = {"99999999999999999", "100000000000000000",
                                          "9220000000000000000"};
@@ -1171,7 +1171,7 @@ static void a_foreign_holders_lease_may_be_of_any_length(void **state)
 }
 
 /* Both took their place; the foreign program is quicker than either at the free key. */
-static void a_foreign_program_that_takes_the_key_costs_nobody_his_place(void **state)
+TEST(a_foreign_program_that_takes_the_key_costs_nobody_his_place, LIVE)
 {
     struct live *live = live_of(state);
     static struct guest guests[3];
@@ -1197,7 +1197,7 @@ static void a_foreign_program_that_takes_the_key_costs_nobody_his_place(void **s
     live_end(live);
 }
 
-static void who_polls_does_not_overtake_who_waits(void **state)
+TEST(who_polls_does_not_overtake_who_waits, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *polling = open_factory(live->server.url, NULL);
@@ -1227,7 +1227,7 @@ static void who_polls_does_not_overtake_who_waits(void **state)
 }
 
 /* The key is free, two wait for it and do not know: the next asker serves the first of them. */
-static void who_polls_a_free_key_serves_the_first_in_line(void **state)
+TEST(who_polls_a_free_key_serves_the_first_in_line, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *polling = open_factory(live->server.url, NULL);
@@ -1256,7 +1256,7 @@ static void who_polls_a_free_key_serves_the_first_in_line(void **state)
 /* ---------------------------------------------------- a server that is loading, full or forbids */
 
 /* SUBSCRIBE succeeds while scripts still get LOADING. */
-static void a_server_that_loads_its_data_ends_no_wait_and_costs_no_place(void **state)
+TEST(a_server_that_loads_its_data_ends_no_wait_and_costs_no_place, LIVE)
 {
     static const char *const slowly[] = {"--key-load-delay", "400",
                                          "--loading-process-events-interval-bytes", "1024", NULL};
@@ -1290,7 +1290,7 @@ static void a_server_that_loads_its_data_ends_no_wait_and_costs_no_place(void **
 }
 
 /* A full server hands over to who stands in line already; who comes now cannot line up. */
-static void a_full_server_hands_over_and_lets_nobody_line_up(void **state)
+TEST(a_full_server_hands_over_and_lets_nobody_line_up, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = open_factory(live->server.url, NULL);
@@ -1324,7 +1324,7 @@ static void a_full_server_hands_over_and_lets_nobody_line_up(void **state)
 }
 
 /* Rubbish at the end of the line, with a score that no place can follow. */
-static void rubbish_at_the_end_of_the_line_keeps_nobody_from_lining_up(void **state)
+TEST(rubbish_at_the_end_of_the_line_keeps_nobody_from_lining_up, LIVE)
 {
     static const char *const scores[] = {"9007199254740991", "1e300", "inf"};
     struct live *live = live_of(state);
@@ -1364,7 +1364,7 @@ static void count_mute(const dlock_event *event, void *user)
     }
 }
 
-static void who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_ask(void **state)
+TEST(who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_ask, LIVE)
 {
     static const char *const rights[] = {"+@all -publish", "+@all -pubsub", "+@all resetchannels"};
     struct live *live = live_of(state);
@@ -1391,7 +1391,7 @@ static void who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_
     live_end(live);
 }
 
-static void who_may_not_subscribe_polls_without_a_ticket(void **state)
+TEST(who_may_not_subscribe_polls_without_a_ticket, LIVE)
 {
     static const char *const rights[] = {"+@all -subscribe", "+@all resetchannels"};
     struct live *live = live_of(state);
@@ -1425,48 +1425,5 @@ static void who_may_not_subscribe_polls_without_a_ticket(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(who_came_first_is_served_first_and_fences_grow),
-        LIVE(the_line_grows_at_its_end_although_the_servers_clock_went_back),
-        LIVE(two_tickets_of_one_microsecond_are_both_served),
-        LIVE(threads_that_share_a_factory_are_served_in_order),
-        LIVE(another_thread_sees_the_progress_of_a_blocking_acquire),
-        LIVE(a_waiter_without_fence_stands_in_the_same_line),
-        LIVE(a_ticket_is_written_only_after_the_inbox_is_confirmed),
-        LIVE(a_grant_that_overtakes_the_answer_to_its_ask_is_had),
-        LIVE(a_grant_whose_message_was_lost_is_found_by_the_next_ask),
-        LIVE(a_deleted_queue_keeps_nobody_from_the_lock),
-        LIVE(a_ticket_that_was_taken_away_is_written_again_at_its_old_place),
-        LIVE(a_hand_over_read_late_is_worth_only_what_is_left_of_it),
-        LIVE(a_hand_over_read_too_late_is_none_and_who_missed_it_lines_up_anew),
-        LIVE(who_waits_three_seconds_sends_a_handful_of_commands),
-        LIVE(a_wait_that_ends_is_a_timeout_and_its_ticket_is_gone),
-        LIVE(a_cancel_from_a_thread_ends_a_wait_and_takes_the_ticket_away),
-        LIVE(a_cancel_from_a_signal_handler_ends_a_wait_and_takes_the_ticket_away),
-        LIVE(a_grant_behind_a_cancel_is_given_to_the_next_in_line),
-        LIVE(a_grant_read_behind_the_end_of_a_wait_is_had_or_given_on),
-        LIVE(a_grant_that_races_the_end_of_a_wait_leaves_nobody_stuck),
-        LIVE(a_grant_that_races_a_cancel_leaves_nobody_stuck),
-        LIVE(attempts_are_counted_and_paced_in_line_too),
-        LIVE(a_hand_over_uses_no_attempt),
-        LIVE(the_bound_that_ends_first_ends_the_wait),
-        LIVE(one_attempt_leaves_no_ticket_and_opens_no_inbox),
-        LIVE(a_contended_acquisition_costs_two_scripts_and_a_ping),
-        LIVE(a_child_of_who_waits_sends_nothing_and_the_parent_is_served),
-        LIVE(a_child_forked_beside_a_blocked_thread_leaves_it_in_line),
-        LIVE(close_cancels_who_waits_and_leaves_no_ticket_and_no_inbox),
-        LIVE(many_waits_with_mixed_endings_take_one_inbox_and_leave_nothing),
-        LIVE(a_foreign_holder_without_a_lease_is_followed_soon_and_in_order),
-        LIVE(a_foreign_holders_lease_is_waited_for),
-        LIVE(a_foreign_holders_lease_may_be_of_any_length),
-        LIVE(a_foreign_program_that_takes_the_key_costs_nobody_his_place),
-        LIVE(who_polls_does_not_overtake_who_waits),
-        LIVE(who_polls_a_free_key_serves_the_first_in_line),
-        LIVE(a_server_that_loads_its_data_ends_no_wait_and_costs_no_place),
-        LIVE(a_full_server_hands_over_and_lets_nobody_line_up),
-        LIVE(rubbish_at_the_end_of_the_line_keeps_nobody_from_lining_up),
-        LIVE(who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_ask),
-        LIVE(who_may_not_subscribe_polls_without_a_ticket),
-    };
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

@@ -92,9 +92,8 @@ static void use_all_verbs(void)
     }
 }
 
-static void all_verbs_work_while_three_servers_run(void **state)
+TEST(all_verbs_work_while_three_servers_run)
 {
-    (void)state;
     begin((struct nodes_plan){0});
     use_all_verbs();
     member_freeze(&servers.members[0]);
@@ -112,9 +111,8 @@ static void all_verbs_work_while_three_servers_run(void **state)
     end();
 }
 
-static void one_quorum_can_mix_tls_unix_sockets_and_passwords(void **state)
+TEST(one_quorum_can_mix_tls_unix_sockets_and_passwords)
 {
-    (void)state;
     char url[3 * NODES_URL_MAX];
     char secure[NODES_URL_MAX];
     begin((struct nodes_plan){.tls = true, .password = "secret"});
@@ -129,9 +127,8 @@ static void one_quorum_can_mix_tls_unix_sockets_and_passwords(void **state)
     end();
 }
 
-static void tls_files_and_the_name_in_the_config_apply_to_all_servers(void **state)
+TEST(tls_files_and_the_name_in_the_config_apply_to_all_servers)
 {
-    (void)state;
     char url[2 * NODES_URL_MAX];
     dlock_error error;
     begin((struct nodes_plan){.tls = true});
@@ -147,9 +144,8 @@ static void tls_files_and_the_name_in_the_config_apply_to_all_servers(void **sta
     end();
 }
 
-static void new_servers_abstain(void **state)
+TEST(new_servers_abstain)
 {
-    (void)state;
     begin((struct nodes_plan){0});
     config.abstain_ms = 10 * LONG_MS;
     reopen(servers.url);
@@ -167,9 +163,8 @@ static void new_servers_abstain(void **state)
     end();
 }
 
-static void two_databases_of_one_server_are_no_quorum(void **state)
+TEST(two_databases_of_one_server_are_no_quorum)
 {
-    (void)state;
     char url[NODES_URL_MAX];
     begin((struct nodes_plan){0});
     socket_url(servers.members[0].socket, url);
@@ -180,9 +175,8 @@ static void two_databases_of_one_server_are_no_quorum(void **state)
 }
 
 /* The order is tested on the virtual clock: a waiter can be overtaken if several servers stall. */
-static void waiters_are_served_one_by_one_and_a_cancelled_one_leaves(void **state)
+TEST(waiters_are_served_one_by_one_and_a_cancelled_one_leaves)
 {
-    (void)state;
     static struct guest guests[4];
     begin((struct nodes_plan){0});
     (void)total("SET k dl1-00000000000000000000000000000000 PX 600000");
@@ -207,9 +201,8 @@ static void waiters_are_served_one_by_one_and_a_cancelled_one_leaves(void **stat
     end();
 }
 
-static void the_renewal_thread_regains_restarted_servers_and_reports_a_break(void **state)
+TEST(the_renewal_thread_regains_restarted_servers_and_reports_a_break)
 {
-    (void)state;
     static struct losses losses;
     dlock_options options = {.expiry_ms = stretched(3000),
                              .wait_ms = LONG_MS,
@@ -244,9 +237,8 @@ static int use_the_parents_lock(void *unused)
     return 0;
 }
 
-static void a_forked_child_leaves_the_lock_alone_and_close_releases_it(void **state)
+TEST(a_forked_child_leaves_the_lock_alone_and_close_releases_it)
 {
-    (void)state;
     begin((struct nodes_plan){0});
     int before = descriptors();
     assert_yes(dlock_acquire(factory, &lock, "k", &lease), &lock);
@@ -295,9 +287,8 @@ static int write_in_threads(void *unused)
 }
 
 /* Server 0 issues fences that are years ahead of the others. */
-static void threads_and_processes_take_turns_while_servers_stop(void **state)
+TEST(threads_and_processes_take_turns_while_servers_stop)
 {
-    (void)state;
     begin((struct nodes_plan){0});
     storage = shared_memory(sizeof *storage);
     must(nodes_ask(&servers, 0, NULL, 0, "ZADD {k}:fence 8000000000000000 f"));
@@ -319,16 +310,5 @@ static void threads_and_processes_take_turns_while_servers_stop(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_verbs_work_while_three_servers_run),
-        cmocka_unit_test(one_quorum_can_mix_tls_unix_sockets_and_passwords),
-        cmocka_unit_test(tls_files_and_the_name_in_the_config_apply_to_all_servers),
-        cmocka_unit_test(new_servers_abstain),
-        cmocka_unit_test(two_databases_of_one_server_are_no_quorum),
-        cmocka_unit_test(waiters_are_served_one_by_one_and_a_cancelled_one_leaves),
-        cmocka_unit_test(the_renewal_thread_regains_restarted_servers_and_reports_a_break),
-        cmocka_unit_test(a_forked_child_leaves_the_lock_alone_and_close_releases_it),
-        cmocka_unit_test(threads_and_processes_take_turns_while_servers_stop),
-    };
-    return run_side_by_side(tests, COUNT(tests), 3);
+    return run_side_by_side(3);
 }

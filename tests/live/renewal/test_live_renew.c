@@ -150,7 +150,7 @@ static bool outlives(struct live *live, int mode, int64_t lease)
     return held;
 }
 
-static void a_renewed_lock_outlives_its_lease_many_times(void **state)
+TEST(a_renewed_lock_outlives_its_lease_many_times, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -163,7 +163,7 @@ static void a_renewed_lock_outlives_its_lease_many_times(void **state)
     live_end(live);
 }
 
-static void a_lock_without_renewal_is_not_renewed(void **state)
+TEST(a_lock_without_renewal_is_not_renewed, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -186,7 +186,7 @@ static void a_lock_without_renewal_is_not_renewed(void **state)
 }
 
 /* One third of the lease after the last time, and not before, and not twice. */
-static void a_lease_is_renewed_once_in_a_third_of_it(void **state)
+TEST(a_lease_is_renewed_once_in_a_third_of_it, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -207,7 +207,7 @@ static void a_lease_is_renewed_once_in_a_third_of_it(void **state)
     live_end(live);
 }
 
-static void locks_with_different_leases_are_renewed_side_by_side(void **state)
+TEST(locks_with_different_leases_are_renewed_side_by_side, LIVE_CLOSED)
 {
     static const int64_t leases[] = {600, 1000, 2500, 30000, 0, 1500};
     enum { COUNT = sizeof leases / sizeof *leases };
@@ -247,7 +247,7 @@ static void *later_body(void *argument)
     return NULL;
 }
 
-static void a_lock_that_was_handed_over_is_renewed_too(void **state)
+TEST(a_lock_that_was_handed_over_is_renewed_too, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -273,7 +273,7 @@ static void a_lock_that_was_handed_over_is_renewed_too(void **state)
 }
 
 /* A user may lengthen it as well: renewal never shortens it, and goes on afterwards. */
-static void a_lock_that_its_user_extends_is_renewed_and_never_shortened(void **state)
+TEST(a_lock_that_its_user_extends_is_renewed_and_never_shortened, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -298,7 +298,7 @@ static void a_lock_that_its_user_extends_is_renewed_and_never_shortened(void **s
 }
 
 /* Extends by hand meet renewals in flight, all the time. */
-static void extends_and_renewals_in_flight_together_are_harmless(void **state)
+TEST(extends_and_renewals_in_flight_together_are_harmless, LIVE_CLOSED)
 {
     enum { LOCKS = 8 };
     struct live *live = live_of(state);
@@ -330,7 +330,7 @@ static void extends_and_renewals_in_flight_together_are_harmless(void **state)
 /* ------------------------------------------------------------------------------- when it ends */
 
 /* Another's key of the same name would show it: its life only gets shorter, and nothing asks. */
-static void after_release_nothing_is_renewed(void **state)
+TEST(after_release_nothing_is_renewed, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -361,7 +361,7 @@ static void after_release_nothing_is_renewed(void **state)
     live_end(live);
 }
 
-static void after_forget_nothing_is_renewed_and_nobody_told(void **state)
+TEST(after_forget_nothing_is_renewed_and_nobody_told, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -381,7 +381,7 @@ static void after_forget_nothing_is_renewed_and_nobody_told(void **state)
     live_end(live);
 }
 
-static void an_acquire_that_failed_renews_nothing(void **state)
+TEST(an_acquire_that_failed_renews_nothing, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -402,7 +402,7 @@ static void an_acquire_that_failed_renews_nothing(void **state)
     live_end(live);
 }
 
-static void renewal_ends_at_max_hold_and_others_get_in(void **state)
+TEST(renewal_ends_at_max_hold_and_others_get_in, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -431,7 +431,7 @@ static void renewal_ends_at_max_hold_and_others_get_in(void **state)
     live_end(live);
 }
 
-static void max_hold_without_end_of_use_loses_nothing_early(void **state)
+TEST(max_hold_without_end_of_use_loses_nothing_early, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -451,7 +451,7 @@ static void max_hold_without_end_of_use_loses_nothing_early(void **state)
 /* ------------------------------------------------------------------------------- how it is lost */
 
 /* What an operator does, each to a lock of its own; within a renew period each is told, once. */
-static void what_an_operator_takes_away_is_lost_within_a_renew_period(void **state)
+TEST(what_an_operator_takes_away_is_lost_within_a_renew_period, LIVE_CLOSED)
 {
     static const char *const commands[] = {
         "DEL k0",        "SET k1 theirs PX 60000", "PEXPIRE k2 0",
@@ -503,7 +503,7 @@ static void what_an_operator_takes_away_is_lost_within_a_renew_period(void **sta
 }
 
 /* Nobody answers any more. Until validity ends the lock is ours; then it is lost, and told. */
-static void a_server_that_stops_loses_the_lock_when_validity_ends(void **state)
+TEST(a_server_that_stops_loses_the_lock_when_validity_ends, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -541,7 +541,7 @@ static void a_server_that_stops_loses_the_lock_when_validity_ends(void **state)
 }
 
 /* One reply in three gets lost, by silence or by a hang-up: the next one comes in time. */
-static void a_renewal_whose_reply_is_lost_is_tried_again(void **state)
+TEST(a_renewal_whose_reply_is_lost_is_tried_again, LIVE_CLOSED)
 {
     static const enum proxy_fault faults[] = {PROXY_SWALLOW, PROXY_HANG_UP};
     struct live *live = live_of(state);
@@ -566,7 +566,7 @@ static void a_renewal_whose_reply_is_lost_is_tried_again(void **state)
 }
 
 /* No reply at all: it is tried again and again, until the old validity ends, and not beyond. */
-static void renewals_are_tried_until_the_old_validity_ends(void **state)
+TEST(renewals_are_tried_until_the_old_validity_ends, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -590,7 +590,7 @@ static void renewals_are_tried_until_the_old_validity_ends(void **state)
     live_end(live);
 }
 
-static void a_lock_outlives_its_connections(void **state)
+TEST(a_lock_outlives_its_connections, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -617,7 +617,7 @@ static void a_lock_outlives_its_connections(void **state)
 }
 
 /* With its data: renewed there. Without: lost, soon, and not made again. */
-static void a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost(void **state)
+TEST(a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -646,7 +646,7 @@ static void a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost(vo
 
 /* No regular renewal falls into this test. Without an inbox, only the command connection shows the
  * restart. */
-static void a_restart_is_noticed_long_before_the_next_renewal(void **state)
+TEST(a_restart_is_noticed_long_before_the_next_renewal, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -669,7 +669,7 @@ static void a_restart_is_noticed_long_before_the_next_renewal(void **state)
 }
 
 /* Scripts that were forgotten, a server that is full or cannot save, do not cost a lock. */
-static void renewal_survives_a_flushed_cache_and_a_full_server(void **state)
+TEST(renewal_survives_a_flushed_cache_and_a_full_server, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -735,7 +735,7 @@ static void rescue_it(dlock_lock *lock, void *user)
     atomic_fetch_add(&rescue->done, 1);
 }
 
-static void on_lost_may_call_anything(void **state)
+TEST(on_lost_may_call_anything, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -785,7 +785,7 @@ static void on_lost_may_call_anything(void **state)
 
 static dlock_lock thousand[1000];
 
-static void a_thousand_renewed_locks_survive_a_server_that_stalls_for_a_second(void **state)
+TEST(a_thousand_renewed_locks_survive_a_server_that_stalls_for_a_second, LIVE_CLOSED)
 {
     enum { COUNT = 1000 };
     struct live *live = live_of(state);
@@ -853,7 +853,7 @@ static int renewals_sent(dlock_factory *factory, int64_t until_ms)
 
 /* All renewals are due, go out in one turn, and the releases right behind them: no reply can have
  * come in between. Ten thousand times. */
-static void a_release_behind_a_renewal_in_flight_ends_renewal(void **state)
+TEST(a_release_behind_a_renewal_in_flight_ends_renewal, LIVE_CLOSED)
 {
     enum { COUNT = 500, TIMES = 20 };
     struct live *live = live_of(state);
@@ -939,7 +939,7 @@ static void *hasty_body(void *argument)
     return NULL;
 }
 
-static void threads_release_while_the_library_renews(void **state)
+TEST(threads_release_while_the_library_renews, LIVE_CLOSED)
 {
     enum { THREADS = 16, ROUNDS = 100 };
     struct live *live = live_of(state);
@@ -970,7 +970,7 @@ static void threads_release_while_the_library_renews(void **state)
 
 /* A call that is refused leaves its reason in the handle, while the library's thread renews: for
  * TSan. */
-static void a_refused_call_beside_a_renewal_is_no_race(void **state)
+TEST(a_refused_call_beside_a_renewal_is_no_race, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -1043,7 +1043,7 @@ static void wait_for_threads(int count)
     assert_int_equal(threads(), count);
 }
 
-static void a_loop_starts_no_thread_whatever_it_does(void **state)
+TEST(a_loop_starts_no_thread_whatever_it_does, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct losses, losses);
@@ -1062,7 +1062,7 @@ static void a_loop_starts_no_thread_whatever_it_does(void **state)
     assert_int_equal(threads(), before);
 }
 
-static void a_call_without_renewal_starts_no_thread(void **state)
+TEST(a_call_without_renewal_starts_no_thread, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     dlock_options waits = {.wait_ms = SHORT_MS};
@@ -1078,7 +1078,7 @@ static void a_call_without_renewal_starts_no_thread(void **state)
 }
 
 /* One for a factory, with every signal blocked, gone after close. */
-static void a_call_with_renewal_starts_one_thread_that_takes_no_signal(void **state)
+TEST(a_call_with_renewal_starts_one_thread_that_takes_no_signal, LIVE_CLOSED)
 {
     enum { COUNT = 10, ROOM = 64 };
     struct live *live = live_of(state);
@@ -1119,7 +1119,7 @@ static void a_call_with_renewal_starts_one_thread_that_takes_no_signal(void **st
 }
 
 /* One renews; where there is something to call, another calls. */
-static void each_factory_has_threads_of_its_own_and_close_ends_them(void **state)
+TEST(each_factory_has_threads_of_its_own_and_close_ends_them, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct losses, losses);
@@ -1162,7 +1162,7 @@ static void each_factory_has_threads_of_its_own_and_close_ends_them(void **state
 }
 
 /* It sleeps while there is nothing to do, and leaves the lead to whoever calls. */
-static void the_thread_costs_nothing_and_stands_in_nobodys_way(void **state)
+TEST(the_thread_costs_nothing_and_stands_in_nobodys_way, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     dlock_options options = renewed(30000, NULL);
@@ -1219,7 +1219,7 @@ static void rotate(struct live *live, int number)
     }
 }
 
-static void a_lock_outlives_the_passwords_of_its_user(void **state)
+TEST(a_lock_outlives_the_passwords_of_its_user, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -1247,7 +1247,7 @@ static void a_lock_outlives_the_passwords_of_its_user(void **state)
 }
 
 /* Without such a callback the log says what happened. */
-static void a_lock_that_is_lost_to_a_new_password_says_so(void **state)
+TEST(a_lock_that_is_lost_to_a_new_password_says_so, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -1315,7 +1315,7 @@ static int sleepy_holder(void *argument)
     return 0;
 }
 
-static void a_process_stopped_beyond_its_lease_knows_at_once_and_is_told_once(void **state)
+TEST(a_process_stopped_beyond_its_lease_knows_at_once_and_is_told_once, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (int i = 0; i < 2; i++) {
@@ -1385,7 +1385,7 @@ static int heir(void *argument)
 }
 
 /* Forked at any moment, also while the thread is in the middle of something. */
-static void a_fork_leaves_renewal_to_the_parent(void **state)
+TEST(a_fork_leaves_renewal_to_the_parent, LIVE_CLOSED)
 {
     enum { LOCKS = 40 };
     struct live *live = live_of(state);
@@ -1420,41 +1420,5 @@ static void a_fork_leaves_renewal_to_the_parent(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE_CLOSED(a_renewed_lock_outlives_its_lease_many_times),
-        LIVE_CLOSED(a_lock_without_renewal_is_not_renewed),
-        LIVE_CLOSED(a_lease_is_renewed_once_in_a_third_of_it),
-        LIVE_CLOSED(locks_with_different_leases_are_renewed_side_by_side),
-        LIVE_CLOSED(a_lock_that_was_handed_over_is_renewed_too),
-        LIVE_CLOSED(a_lock_that_its_user_extends_is_renewed_and_never_shortened),
-        LIVE_CLOSED(extends_and_renewals_in_flight_together_are_harmless),
-        LIVE_CLOSED(after_release_nothing_is_renewed),
-        LIVE_CLOSED(after_forget_nothing_is_renewed_and_nobody_told),
-        LIVE_CLOSED(an_acquire_that_failed_renews_nothing),
-        LIVE_CLOSED(renewal_ends_at_max_hold_and_others_get_in),
-        LIVE_CLOSED(max_hold_without_end_of_use_loses_nothing_early),
-        LIVE_CLOSED(what_an_operator_takes_away_is_lost_within_a_renew_period),
-        LIVE_CLOSED(a_server_that_stops_loses_the_lock_when_validity_ends),
-        LIVE_CLOSED(a_renewal_whose_reply_is_lost_is_tried_again),
-        LIVE_CLOSED(renewals_are_tried_until_the_old_validity_ends),
-        LIVE_CLOSED(a_lock_outlives_its_connections),
-        LIVE_CLOSED(a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost),
-        LIVE_CLOSED(a_restart_is_noticed_long_before_the_next_renewal),
-        LIVE_CLOSED(renewal_survives_a_flushed_cache_and_a_full_server),
-        LIVE_CLOSED(on_lost_may_call_anything),
-        LIVE_CLOSED(a_thousand_renewed_locks_survive_a_server_that_stalls_for_a_second),
-        LIVE_CLOSED(a_release_behind_a_renewal_in_flight_ends_renewal),
-        LIVE_CLOSED(threads_release_while_the_library_renews),
-        LIVE_CLOSED(a_refused_call_beside_a_renewal_is_no_race),
-        LIVE_CLOSED(a_loop_starts_no_thread_whatever_it_does),
-        LIVE_CLOSED(a_call_without_renewal_starts_no_thread),
-        LIVE_CLOSED(a_call_with_renewal_starts_one_thread_that_takes_no_signal),
-        LIVE_CLOSED(each_factory_has_threads_of_its_own_and_close_ends_them),
-        LIVE_CLOSED(the_thread_costs_nothing_and_stands_in_nobodys_way),
-        LIVE_CLOSED(a_lock_outlives_the_passwords_of_its_user),
-        LIVE_CLOSED(a_lock_that_is_lost_to_a_new_password_says_so),
-        LIVE_CLOSED(a_process_stopped_beyond_its_lease_knows_at_once_and_is_told_once),
-        LIVE_CLOSED(a_fork_leaves_renewal_to_the_parent),
-    };
-    return run_side_by_side(tests, sizeof tests / sizeof *tests, 6);
+    return run_side_by_side(6);
 }

@@ -105,7 +105,7 @@ static void check_replica(struct server *server, const char *more_rights)
     redisFree(user);
 }
 
-static void a_replica_never_says_not_held(void **state)
+TEST(a_replica_never_says_not_held, LIVE)
 {
     struct live *live = live_of(state);
     check_replica(&live->server, "-info");
@@ -114,7 +114,7 @@ static void a_replica_never_says_not_held(void **state)
 }
 
 /* Before Redis 7 a script cannot ask whether it may call INFO, so it takes this for a master. */
-static void info_shows_a_replica_that_accepts_writes(void **state)
+TEST(info_shows_a_replica_that_accepts_writes, LIVE)
 {
     struct live *live = live_of(state);
     struct server *server = &live->server;
@@ -131,7 +131,7 @@ static void info_shows_a_replica_that_accepts_writes(void **state)
 }
 
 /* The append-only file gets all that a replica would get. */
-static void a_master_says_not_held_and_writes_nothing(void **state)
+TEST(a_master_says_not_held_and_writes_nothing, LIVE)
 {
     static const char *const logged[] = {"--appendonly", "yes", "--appendfsync", "always", NULL};
     struct live *live = live_of(state);
@@ -170,7 +170,7 @@ static void check_master(redisContext *user)
     }
 }
 
-static void a_master_that_rejects_writes_still_says_not_held(void **state)
+TEST(a_master_that_rejects_writes_still_says_not_held, LIVE)
 {
     struct live *live = live_of(state);
     struct server *server = &live->server;
@@ -201,7 +201,7 @@ static void a_master_that_rejects_writes_still_says_not_held(void **state)
     live_end(live);
 }
 
-static void a_waiter_that_gives_up_costs_no_info(void **state)
+TEST(a_waiter_that_gives_up_costs_no_info, LIVE)
 {
     struct live *live = live_of(state);
     server_do(&live->server, "SET k " OTHER " PX 600000");
@@ -217,12 +217,5 @@ static void a_waiter_that_gives_up_costs_no_info(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        LIVE(a_replica_never_says_not_held),
-        LIVE(info_shows_a_replica_that_accepts_writes),
-        LIVE(a_master_says_not_held_and_writes_nothing),
-        LIVE(a_master_that_rejects_writes_still_says_not_held),
-        LIVE(a_waiter_that_gives_up_costs_no_info),
-    };
-    return run_side_by_side(tests, COUNT(tests), 2);
+    return run_side_by_side(2);
 }

@@ -44,7 +44,7 @@ static int scene_teardown(void **state)
     return 0;
 }
 
-#define FLEET(test) cmocka_unit_test_setup_teardown(test, scene_setup, scene_teardown)
+#define FLEET scene_setup, scene_teardown
 
 /* What support.h asks a server goes to this one from now on, over a new connection: a server that
  * becomes a replica, or a master, closes the old ones. */
@@ -158,7 +158,7 @@ static void goes_once_around(struct scene *scene, const struct way *way)
     assert_gone(&scene->live.server, "k");
 }
 
-static void a_lock_is_taken_on_the_server_that_the_sentinels_name(void **state)
+TEST(a_lock_is_taken_on_the_server_that_the_sentinels_name, FLEET)
 {
     struct scene *scene = begin(state, NULL, NULL);
     for (BOTH(way)) {
@@ -171,7 +171,7 @@ static void a_lock_is_taken_on_the_server_that_the_sentinels_name(void **state)
     end(scene);
 }
 
-static void servers_and_sentinels_have_users_and_tls_of_their_own(void **state)
+TEST(servers_and_sentinels_have_users_and_tls_of_their_own, FLEET)
 {
     static const struct fleet_plan plan = {
         .tls = true, .password = "of-servers", .sentinel_password = "of-sentinels"};
@@ -190,7 +190,7 @@ static void servers_and_sentinels_have_users_and_tls_of_their_own(void **state)
     end(scene);
 }
 
-static void a_wrong_password_is_refused_by_whom_it_is_for(void **state)
+TEST(a_wrong_password_is_refused_by_whom_it_is_for, FLEET)
 {
     static const struct fleet_plan plan = {.password = "right", .sentinel_password = "proper"};
     static const struct {
@@ -211,7 +211,7 @@ static void a_wrong_password_is_refused_by_whom_it_is_for(void **state)
     end(scene);
 }
 
-static void the_url_names_a_database(void **state)
+TEST(the_url_names_a_database, FLEET)
 {
     char url[FLEET_URL_MAX + 4];
     FRESH(dlock_lock, lock);
@@ -268,7 +268,7 @@ static void count_commands(struct scene *scene, char *text, size_t size)
     commands_of_programs(&scene->live.server, text, size);
 }
 
-static void who_asks_sentinels_sends_no_command_more(void **state)
+TEST(who_asks_sentinels_sends_no_command_more, FLEET)
 {
     char through[1024];
     char straight[1024];
@@ -322,28 +322,28 @@ static void is_renewed_on_the_next(struct scene *scene, bool loop, bool killed)
     assert_gone(&scene->live.server, "k");
 }
 
-static void a_lock_is_renewed_on_the_next_master(void **state)
+TEST(a_lock_is_renewed_on_the_next_master, FLEET)
 {
     struct scene *scene = begin(state, NULL, NULL);
     is_renewed_on_the_next(scene, false, false);
     end(scene);
 }
 
-static void so_it_is_by_a_loop(void **state)
+TEST(so_it_is_by_a_loop, FLEET)
 {
     struct scene *scene = begin(state, NULL, NULL);
     is_renewed_on_the_next(scene, true, false);
     end(scene);
 }
 
-static void a_lock_outlives_the_death_of_its_master(void **state)
+TEST(a_lock_outlives_the_death_of_its_master, FLEET)
 {
     struct scene *scene = begin(state, NULL, NULL);
     is_renewed_on_the_next(scene, false, true);
     end(scene);
 }
 
-static void a_loop_outlives_the_death_of_its_master(void **state)
+TEST(a_loop_outlives_the_death_of_its_master, FLEET)
 {
     struct scene *scene = begin(state, NULL, NULL);
     is_renewed_on_the_next(scene, true, true);
@@ -351,7 +351,7 @@ static void a_loop_outlives_the_death_of_its_master(void **state)
 }
 
 /* The next renewal would come after 20 s, and the lease would end after 60. */
-static void what_the_next_master_does_not_know_is_lost_early(void **state)
+TEST(what_the_next_master_does_not_know_is_lost_early, FLEET)
 {
     FRESH(struct losses, losses);
     FRESH(dlock_lock, lock);
@@ -415,14 +415,14 @@ static void those_in_line_keep_their_places(struct scene *scene, bool killed)
     close_all(factories, WAITERS);
 }
 
-static void a_failover_leaves_the_line_as_it_was(void **state)
+TEST(a_failover_leaves_the_line_as_it_was, FLEET)
 {
     struct scene *scene = begin(state, NULL, NULL);
     those_in_line_keep_their_places(scene, false);
     end(scene);
 }
 
-static void the_death_of_the_master_leaves_the_line_as_it_was(void **state)
+TEST(the_death_of_the_master_leaves_the_line_as_it_was, FLEET)
 {
     struct scene *scene = begin(state, NULL, NULL);
     those_in_line_keep_their_places(scene, true);
@@ -431,7 +431,7 @@ static void the_death_of_the_master_leaves_the_line_as_it_was(void **state)
 
 /* Who waits asks again every 2.5 s by himself. Of so many, each at its own time, one would come
  * late if they were not told. */
-static void who_waits_is_told_that_the_master_changed(void **state)
+TEST(who_waits_is_told_that_the_master_changed, FLEET)
 {
     enum { KEYS = 16 };
     static struct guest guests[2 * KEYS];
@@ -464,7 +464,7 @@ static void who_waits_is_told_that_the_master_changed(void **state)
 }
 
 /* The old master still takes writes when this program, which did nothing meanwhile, asks again. */
-static void who_slept_through_a_failover_asks_the_new_master(void **state)
+TEST(who_slept_through_a_failover_asks_the_new_master, FLEET)
 {
     FRESH(dlock_lock, lock);
     FRESH(dlock_lock, other);
@@ -485,7 +485,7 @@ static void who_slept_through_a_failover_asks_the_new_master(void **state)
 }
 
 /* The master dies, and for five seconds no sentinel thinks so. */
-static void a_release_that_nobody_heard_is_made_good_on_the_next_master(void **state)
+TEST(a_release_that_nobody_heard_is_made_good_on_the_next_master, FLEET)
 {
     static const struct fleet_plan plan = {.down_after_ms = 5000};
     FRESH(dlock_lock, lock);
@@ -503,7 +503,7 @@ static void a_release_that_nobody_heard_is_made_good_on_the_next_master(void **s
 }
 
 /* It comes back as the master that it was, and takes writes until a sentinel tells it otherwise. */
-static void a_master_that_comes_back_is_asked_by_nobody(void **state)
+TEST(a_master_that_comes_back_is_asked_by_nobody, FLEET)
 {
     FRESH(dlock_lock, lock);
     FRESH(dlock_lock, other);
@@ -571,7 +571,7 @@ static void goes_on(struct room *room)
     assert_true(atomic_load(&room->served) >= before + 10);
 }
 
-static void a_master_that_wakes_up_again_makes_no_second_owner(void **state)
+TEST(a_master_that_wakes_up_again_makes_no_second_owner, FLEET)
 {
     pid_t programs[PROGRAMS];
     struct scene *scene = begin(state, NULL, NULL);
@@ -597,7 +597,7 @@ static void a_master_that_wakes_up_again_makes_no_second_owner(void **state)
 }
 
 /* Who asks the old master itself is told "yes" for ten seconds, unless replicas have to agree. */
-static void a_master_without_replicas_gives_no_lock_that_they_must_have(void **state)
+TEST(a_master_without_replicas_gives_no_lock_that_they_must_have, FLEET)
 {
     dlock_config config = {.replicas = 1, .replicas_timeout_ms = 200};
     FRESH(dlock_lock, lock);
@@ -632,7 +632,7 @@ static int wake_later(void *argument)
     return kill(*(const pid_t *)argument, SIGCONT);
 }
 
-static void a_lock_is_ours_when_the_replicas_have_it(void **state)
+TEST(a_lock_is_ours_when_the_replicas_have_it, FLEET)
 {
     struct scene *scene = begin(state, NULL, &both_replicas);
     struct member *replica = &scene->fleet.members[1];
@@ -656,7 +656,7 @@ static void a_lock_is_ours_when_the_replicas_have_it(void **state)
 }
 
 /* The release of one makes the next the owner, but he is not told before they have it. */
-static void so_is_a_lock_that_was_handed_over(void **state)
+TEST(so_is_a_lock_that_was_handed_over, FLEET)
 {
     static struct guest guests[WAITERS];
     struct scene *scene = begin(state, NULL, &both_replicas);
@@ -678,7 +678,7 @@ static void so_is_a_lock_that_was_handed_over(void **state)
     end(scene);
 }
 
-static void too_few_replicas_are_counted_and_the_lock_given_back(void **state)
+TEST(too_few_replicas_are_counted_and_the_lock_given_back, FLEET)
 {
     dlock_config config = {.replicas = 2, .replicas_timeout_ms = 300};
     dlock_options options = {.expiry_ms = 60000, .fail_open = true};
@@ -722,7 +722,7 @@ static void order(struct scene *scene, int sentinel, const char *format, ...)
 
 /* Nobody listens at the first one's port, or it stands still, or knows no such name, or names a
  * replica, or a port at which nobody listens. */
-static void one_sentinel_that_helps_is_enough(void **state)
+TEST(one_sentinel_that_helps_is_enough, FLEET)
 {
     enum { GONE, STILL, IGNORANT, NAMES_REPLICA, NAMES_NOBODY, CASES };
     struct scene *scene = begin(state, NULL, NULL);
@@ -748,7 +748,7 @@ static void one_sentinel_that_helps_is_enough(void **state)
     end(scene);
 }
 
-static void a_name_that_no_sentinel_knows_is_refused(void **state)
+TEST(a_name_that_no_sentinel_knows_is_refused, FLEET)
 {
     char url[FLEET_URL_MAX];
     struct scene *scene = begin(state, NULL, NULL);
@@ -764,7 +764,7 @@ static void a_name_that_no_sentinel_knows_is_refused(void **state)
 }
 
 /* They are needed to find the master, and to hear of the next; not for a lock. */
-static void without_sentinels_a_program_goes_on(void **state)
+TEST(without_sentinels_a_program_goes_on, FLEET)
 {
     FRESH(dlock_lock, lock);
     FRESH(dlock_lock, other);
@@ -787,7 +787,7 @@ static void without_sentinels_a_program_goes_on(void **state)
 
 /* ------------------------------------------------------------------------ URLs that mix them up */
 
-static void a_url_of_the_other_kind_is_refused_with_a_word_about_sentinels(void **state)
+TEST(a_url_of_the_other_kind_is_refused_with_a_word_about_sentinels, FLEET)
 {
     char urls[3][64];
     struct scene *scene = begin(state, NULL, NULL);
@@ -808,7 +808,7 @@ static void a_url_of_the_other_kind_is_refused_with_a_word_about_sentinels(void 
     end(scene);
 }
 
-static void the_epoch_of_a_real_sentinel_is_read(void **state)
+TEST(the_epoch_of_a_real_sentinel_is_read, FLEET)
 {
     struct scene *scene = begin(state, NULL, NULL);
     char text[4096];
@@ -820,7 +820,7 @@ static void the_epoch_of_a_real_sentinel_is_read(void **state)
     end(scene);
 }
 
-static void the_configs_host_is_reached_with_the_login_of_the_url(void **state)
+TEST(the_configs_host_is_reached_with_the_login_of_the_url, FLEET)
 {
     static const struct fleet_plan plan = {.password = "secret"};
     struct scene *scene = begin(state, &plan, NULL);
@@ -836,7 +836,7 @@ static void the_configs_host_is_reached_with_the_login_of_the_url(void **state)
     end(scene);
 }
 
-static void sentinels_without_tls_may_lead_to_servers_with_tls(void **state)
+TEST(sentinels_without_tls_may_lead_to_servers_with_tls, FLEET)
 {
     static const struct fleet_plan plan = {.tls = true};
     struct scene *scene = (struct scene *)*state;
@@ -866,35 +866,5 @@ static void sentinels_without_tls_may_lead_to_servers_with_tls(void **state)
 
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        FLEET(a_master_that_wakes_up_again_makes_no_second_owner),
-        FLEET(a_lock_is_renewed_on_the_next_master),
-        FLEET(so_it_is_by_a_loop),
-        FLEET(a_lock_outlives_the_death_of_its_master),
-        FLEET(a_loop_outlives_the_death_of_its_master),
-        FLEET(a_master_that_comes_back_is_asked_by_nobody),
-        FLEET(a_master_without_replicas_gives_no_lock_that_they_must_have),
-        FLEET(a_lock_is_taken_on_the_server_that_the_sentinels_name),
-        FLEET(servers_and_sentinels_have_users_and_tls_of_their_own),
-        FLEET(a_wrong_password_is_refused_by_whom_it_is_for),
-        FLEET(the_url_names_a_database),
-        FLEET(who_asks_sentinels_sends_no_command_more),
-        FLEET(what_the_next_master_does_not_know_is_lost_early),
-        FLEET(a_failover_leaves_the_line_as_it_was),
-        FLEET(the_death_of_the_master_leaves_the_line_as_it_was),
-        FLEET(who_waits_is_told_that_the_master_changed),
-        FLEET(who_slept_through_a_failover_asks_the_new_master),
-        FLEET(a_release_that_nobody_heard_is_made_good_on_the_next_master),
-        FLEET(a_lock_is_ours_when_the_replicas_have_it),
-        FLEET(so_is_a_lock_that_was_handed_over),
-        FLEET(too_few_replicas_are_counted_and_the_lock_given_back),
-        FLEET(one_sentinel_that_helps_is_enough),
-        FLEET(a_name_that_no_sentinel_knows_is_refused),
-        FLEET(without_sentinels_a_program_goes_on),
-        FLEET(a_url_of_the_other_kind_is_refused_with_a_word_about_sentinels),
-        FLEET(the_epoch_of_a_real_sentinel_is_read),
-        FLEET(the_configs_host_is_reached_with_the_login_of_the_url),
-        FLEET(sentinels_without_tls_may_lead_to_servers_with_tls),
-    };
-    return run_side_by_side(tests, COUNT(tests), 4);
+    return run_side_by_side(4);
 }

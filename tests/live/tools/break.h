@@ -69,7 +69,7 @@ static int holder_body(void *argument)
     return 0;
 }
 
-static void break_takes_the_lock_tells_the_holder_and_serves_the_first_in_line(void **state)
+TEST(break_takes_the_lock_tells_the_holder_and_serves_the_first_in_line, LIVE)
 {
     struct live *live = live_of(state);
     server_do(&live->server, "SET busy theirs");
@@ -121,7 +121,7 @@ static void break_takes_the_lock_tells_the_holder_and_serves_the_first_in_line(v
     live_end(live);
 }
 
-static void break_of_a_free_key_is_false_and_ok(void **state)
+TEST(break_of_a_free_key_is_false_and_ok, LIVE)
 {
     struct live *live = live_of(state);
     dlock_error error;
@@ -136,7 +136,7 @@ static void break_of_a_free_key_is_false_and_ok(void **state)
     live_end(live);
 }
 
-static void break_takes_a_foreign_lock_and_serves_who_waits(void **state)
+TEST(break_takes_a_foreign_lock_and_serves_who_waits, LIVE)
 {
     static const struct {
         const char *value;
@@ -173,7 +173,7 @@ static void break_takes_a_foreign_lock_and_serves_who_waits(void **state)
 }
 
 /* Longer than what anybody looks at: either it is broken, or it stays and the answer says why. */
-static void break_of_a_very_long_foreign_value_is_never_half_done(void **state)
+TEST(break_of_a_very_long_foreign_value_is_never_half_done, LIVE)
 {
     static char large[1024 * 1024];
     struct live *live = live_of(state);
@@ -193,7 +193,7 @@ static void break_of_a_very_long_foreign_value_is_never_half_done(void **state)
 }
 
 /* The operator may be the holder's own process, and its own factory. */
-static void break_of_ones_own_lock_is_told_like_any_other(void **state)
+TEST(break_of_ones_own_lock_is_told_like_any_other, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     FRESH(struct losses, losses);

@@ -103,7 +103,7 @@ static void meddle_told(dlock_lock *lock, bool answer, void *user)
     meddle();
 }
 
-static void callbacks_may_call_everything_but_close(void **state)
+TEST(callbacks_may_call_everything_but_close, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     dlock_config config = {.on_event = meddle_event};
@@ -184,7 +184,7 @@ static void outlast_the_lease(dlock_lock *lock, void *user)
     atomic_store(&slow.expired, now_ms() < last);
 }
 
-static void renewals_stop_when_close_begins(void **state)
+TEST(renewals_stop_when_close_begins, LIVE)
 {
     static const dlock_options renewed = {.expiry_ms = 900, .wait_ms = 60000, .auto_renew = true};
     static dlock_lock locks[2][2];

@@ -28,7 +28,7 @@ static void obey_the_page(struct server *server)
     server_do(server, words);
 }
 
-static void the_documented_rights_are_enough(void **state)
+TEST(the_documented_rights_are_enough, LIVE)
 {
     static const dlock_options waits = {.wait_ms = 20000, .label = "me"};
     static const dlock_config user = {.username = "locker", .password = "password"};
@@ -58,7 +58,7 @@ static void the_documented_rights_are_enough(void **state)
 }
 
 /* WAIT confirms only what its connection has written. */
-static void an_extend_writes_even_if_the_lease_is_long_enough(void **state)
+TEST(an_extend_writes_even_if_the_lease_is_long_enough, LIVE)
 {
     static const dlock_options hour = {.expiry_ms = 3600000};
     struct live *live = live_of(state);
@@ -78,7 +78,7 @@ static void an_extend_writes_even_if_the_lease_is_long_enough(void **state)
     live_end(live);
 }
 
-static void a_server_command_travels_on_the_factorys_connection(void **state)
+TEST(a_server_command_travels_on_the_factorys_connection, LIVE)
 {
     struct live *live = live_of(state);
     char text[16384];
@@ -101,7 +101,7 @@ static void a_server_command_travels_on_the_factorys_connection(void **state)
     live_end(live);
 }
 
-static void a_server_command_that_is_not_allowed_leaves_no_text(void **state)
+TEST(a_server_command_that_is_not_allowed_leaves_no_text, LIVE)
 {
     static const dlock_config user = {.username = "locker", .password = "password"};
     struct live *live = live_of(state);

@@ -9,7 +9,7 @@
 #include <pthread.h>
 #include <string.h>
 
-static void what_happens_to_a_lock_is_an_event_each_time_once(void **state)
+TEST(what_happens_to_a_lock_is_an_event_each_time_once, LIVE)
 {
     struct live *live = live_of(state);
     for (BOTH(way)) {
@@ -79,7 +79,7 @@ static void *later_body(void *argument)
     return NULL;
 }
 
-static void a_wait_that_ends_by_grant_or_cancel_is_two_events(void **state)
+TEST(a_wait_that_ends_by_grant_or_cancel_is_two_events, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);
@@ -122,7 +122,7 @@ static void a_wait_that_ends_by_grant_or_cancel_is_two_events(void **state)
     live_end(live);
 }
 
-static void keys_in_events_may_hold_any_bytes(void **state)
+TEST(keys_in_events_may_hold_any_bytes, LIVE)
 {
     struct live *live = live_of(state);
     dlock_options options = {.key_length = 3};
@@ -139,7 +139,7 @@ static void keys_in_events_may_hold_any_bytes(void **state)
 }
 
 /* Renewed again and again, and then lost: by the thread, and by a loop. */
-static void renewals_and_losses_are_events(void **state)
+TEST(renewals_and_losses_are_events, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (int by_loop = 0; by_loop < 2; by_loop++) {
@@ -176,7 +176,7 @@ static void renewals_and_losses_are_events(void **state)
     live_end(live);
 }
 
-static void connections_that_come_and_go_are_events(void **state)
+TEST(connections_that_come_and_go_are_events, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -203,7 +203,7 @@ static void connections_that_come_and_go_are_events(void **state)
 }
 
 /* As many came up as went, whatever happens in between; the counters agree. */
-static void every_connection_that_came_up_goes_down_once(void **state)
+TEST(every_connection_that_came_up_goes_down_once, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -230,7 +230,7 @@ static void every_connection_that_came_up_goes_down_once(void **state)
 }
 
 /* A user who may not publish: who waits is not told, and the release that could not says so. */
-static void a_release_that_may_not_tell_is_mute(void **state)
+TEST(a_release_that_may_not_tell_is_mute, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *other = open_factory(live->server.url, NULL);
@@ -267,7 +267,7 @@ static void a_release_that_may_not_tell_is_mute(void **state)
 }
 
 /* What a server that refuses says, and what it was sent, is in no event. */
-static void no_event_tells_a_secret(void **state)
+TEST(no_event_tells_a_secret, LIVE)
 {
     struct live *live = live_of(state);
     char url[SERVER_URL_MAX + 32];
@@ -303,7 +303,7 @@ static void no_event_tells_a_secret(void **state)
     live_end(live);
 }
 
-static void close_releases_what_is_held_and_tells(void **state)
+TEST(close_releases_what_is_held_and_tells, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -348,7 +348,7 @@ static void *sharer_body(void *argument)
 }
 
 /* Whoever leads tells, but nothing is told twice, or left out, or before what came before it. */
-static void events_of_many_threads_are_complete_and_in_order_for_each_lock(void **state)
+TEST(events_of_many_threads_are_complete_and_in_order_for_each_lock, LIVE)
 {
     struct live *live = live_of(state);
     struct sharer sharers[SHARERS];

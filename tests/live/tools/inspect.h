@@ -7,7 +7,7 @@
 #include <poll.h>
 #include <string.h>
 
-static void inspect_tells_who_holds_a_key_for_how_long_and_who_waits(void **state)
+TEST(inspect_tells_who_holds_a_key_for_how_long_and_who_waits, LIVE)
 {
     enum { WAITERS = 3 };
     struct live *live = live_of(state);
@@ -61,7 +61,7 @@ static void inspect_tells_who_holds_a_key_for_how_long_and_who_waits(void **stat
 }
 
 /* Only while that very owner holds the key: not of one that went before, nor of another library. */
-static void a_label_names_the_holder_and_nobody_else(void **state)
+TEST(a_label_names_the_holder_and_nobody_else, LIVE)
 {
     static const dlock_options named = {.expiry_ms = 600, .label = "host 7, pid 4711: \"backup\""};
     static const dlock_options renewed = {
@@ -101,7 +101,7 @@ static void a_label_names_the_holder_and_nobody_else(void **state)
     live_end(live);
 }
 
-static void inspect_is_one_command_and_changes_nothing(void **state)
+TEST(inspect_is_one_command_and_changes_nothing, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -127,7 +127,7 @@ static void inspect_is_one_command_and_changes_nothing(void **state)
     live_end(live);
 }
 
-static void inspect_shows_foreign_values_safely(void **state)
+TEST(inspect_shows_foreign_values_safely, LIVE)
 {
     static char large[1024 * 1024];
     static const struct {
@@ -170,7 +170,7 @@ static void inspect_shows_foreign_values_safely(void **state)
     live_end(live);
 }
 
-static void inspect_refuses_what_is_no_string_and_says_so(void **state)
+TEST(inspect_refuses_what_is_no_string_and_says_so, LIVE)
 {
     static const char *const commands[] = {"RPUSH k a", "HSET k f v", "ZADD k 1 a", "SADD k a",
                                            "XADD k * f v"};
@@ -188,7 +188,7 @@ static void inspect_refuses_what_is_no_string_and_says_so(void **state)
 }
 
 /* Helper keys that are none: a queue, a counter of another type. */
-static void inspect_survives_helper_keys_of_another_type(void **state)
+TEST(inspect_survives_helper_keys_of_another_type, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock held = DLOCK_INIT;
@@ -208,7 +208,7 @@ static void inspect_survives_helper_keys_of_another_type(void **state)
 }
 
 /* And a connection that others share does not end for it. */
-static void inspect_tells_no_fence_that_cannot_have_been_given(void **state)
+TEST(inspect_tells_no_fence_that_cannot_have_been_given, LIVE)
 {
     static const char *const scores[] = {"-5", "0", "-inf", "inf", "1e300", "9007199254740992"};
     struct live *live = live_of(state);
@@ -226,7 +226,7 @@ static void inspect_tells_no_fence_that_cannot_have_been_given(void **state)
     live_end(live);
 }
 
-static void tools_take_keys_with_any_bytes(void **state)
+TEST(tools_take_keys_with_any_bytes, LIVE)
 {
     static const struct {
         const char *key;
@@ -250,7 +250,7 @@ static void tools_take_keys_with_any_bytes(void **state)
     live_end(live);
 }
 
-static void tools_with_nonsense_are_an_argument_and_nothing_is_sent(void **state)
+TEST(tools_with_nonsense_are_an_argument_and_nothing_is_sent, LIVE)
 {
     struct live *live = live_of(state);
     static char long_key[DLOCK_KEY_MAX + 2];
@@ -275,7 +275,7 @@ static void tools_with_nonsense_are_an_argument_and_nothing_is_sent(void **state
     live_end(live);
 }
 
-static void tools_are_bounded_when_no_server_answers(void **state)
+TEST(tools_are_bounded_when_no_server_answers, LIVE)
 {
     struct live *live = live_of(state);
     dlock_config config = {.command_timeout_ms = SHORT_MS};

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-static void every_counter_counts_what_it_says(void **state)
+TEST(every_counter_counts_what_it_says, LIVE)
 {
     struct live *live = live_of(state);
     dlock_factory *factory = live->factory;

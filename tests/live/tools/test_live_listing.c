@@ -88,9 +88,8 @@ static void hold(int count)
     }
 }
 
-static void every_lock_is_listed_once_and_in_order(void **state)
+TEST(every_lock_is_listed_once_and_in_order)
 {
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up++) {
         dlock_lock odd = DLOCK_INIT;
         const dlock_options bare = {.expiry_ms = AMPLE_MS, .no_fence = true, .key_length = 6};
@@ -126,13 +125,12 @@ static void operate_under(const char *prefix)
 
 /* The second prefix begins with the first. As a pattern, each of the next four would match "ab".
  * The last three have a hash tag, begin one, and leave it to the key. */
-static void each_prefix_has_its_own_locks(void **state)
+TEST(each_prefix_has_its_own_locks)
 {
     static const char *const rows[][3] = {
         {"ab", "-k", "ab-k"},   {"ab-k:", "k", "ab-k:k"}, {"a*", "-k", "a*-k"},
         {"a%3f", "-k", "a?-k"}, {"[a]b", "-k", "[a]b-k"}, {"\\ab", "-k", "\\ab-k"},
         {"{t}", "k", "{t}k"},   {"x{t", "}k", "x{t}k"},   {"%ff%25", "{t}", "\xff%{t}"}};
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up++) {
         dlock_lock lock = DLOCK_INIT;
         begin(set_up);
@@ -161,10 +159,9 @@ static void each_prefix_has_its_own_locks(void **state)
     }
 }
 
-static void a_listing_follows_a_failover_and_needs_no_cluster_url(void **state)
+TEST(a_listing_follows_a_failover_and_needs_no_cluster_url)
 {
     char url[NODES_URL_MAX];
-    (void)state;
     begin(CLUSTER);
     hold(30);
     dlock_close(operator_);
@@ -178,9 +175,8 @@ static void a_listing_follows_a_failover_and_needs_no_cluster_url(void **state)
     end();
 }
 
-static void a_quorum_lists_what_a_majority_holds(void **state)
+TEST(a_quorum_lists_what_a_majority_holds)
 {
-    (void)state;
     begin(QUORUM);
     hold(3);
     while (strcmp(ask(2, "EXISTS orders:00 orders:01 orders:02"), "3") != 0 ||
@@ -199,9 +195,8 @@ static void a_quorum_lists_what_a_majority_holds(void **state)
     end();
 }
 
-static void data_is_not_listed(void **state)
+TEST(data_is_not_listed)
 {
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
         begin(set_up);
         hold(2);
@@ -258,9 +253,8 @@ static bool count_and_replace_the_last(const dlock_listing *lock, void *user)
     return count_lock(lock, user);
 }
 
-static void a_key_that_has_become_data_since_the_search_is_skipped(void **state)
+TEST(a_key_that_has_become_data_since_the_search_is_skipped)
 {
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
         begin(set_up);
         hold(150);
@@ -311,13 +305,12 @@ static void become_documented_user(void)
 }
 
 /* Under LFU, the first use of a key always raises its counter. */
-static void a_listing_does_not_count_as_a_use_of_data(void **state)
+TEST(a_listing_does_not_count_as_a_use_of_data)
 {
     static const char *const writes[] = {"SET {d}long %0100d EX 999",
                                          "SET {d}number 100000%d EX 999", "SET {d}forever a%d",
                                          "HSET {d}hash a %d", "SET {d}short %036d EX 999"};
     const dlock_options bare = {.expiry_ms = AMPLE_MS, .no_fence = true};
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up++) {
         dlock_lock lock = DLOCK_INIT;
         begin(set_up);
@@ -341,11 +334,10 @@ static void a_listing_does_not_count_as_a_use_of_data(void **state)
     }
 }
 
-static void a_listing_provokes_no_error(void **state)
+TEST(a_listing_provokes_no_error)
 {
     const dlock_options modes[] = {{.expiry_ms = AMPLE_MS, .no_fence = true},
                                    {.expiry_ms = AMPLE_MS, .holders = 2, .label = "seat"}};
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up++) {
         dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
         begin(set_up);
@@ -373,9 +365,8 @@ static void a_listing_provokes_no_error(void **state)
 
 /* The server reads once for each round trip. Its own INFO is one more. A quorum's commands are
  * sent to one server as the replies of the others make room, so it reads more often. */
-static void many_locks_share_their_round_trips(void **state)
+TEST(many_locks_share_their_round_trips)
 {
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up++) {
         begin(set_up);
         hold(400);
@@ -395,10 +386,9 @@ static void assert_is_replica(bool answer, const dlock_error *why)
 }
 
 /* The replica never reaches its master, so it has no keys. */
-static void a_replica_cannot_say_that_a_lock_is_free(void **state)
+TEST(a_replica_cannot_say_that_a_lock_is_free)
 {
     const dlock_options briefly = {.wait_ms = SHORT_MS};
-    (void)state;
     assert_done(nodes_open(&nodes, &(struct nodes_plan){.servers = 2}));
     (void)ask(1, "ACL SETUSER default -psync -sync");
     assert_done(nodes_ask(&nodes, 0, NULL, 0, "REPLICAOF 127.0.0.1 %d", nodes.members[1].port));
@@ -419,9 +409,8 @@ static void a_replica_cannot_say_that_a_lock_is_free(void **state)
     end();
 }
 
-static void a_quorum_does_not_count_a_server_that_has_become_a_replica(void **state)
+TEST(a_quorum_does_not_count_a_server_that_has_become_a_replica)
 {
-    (void)state;
     begin(QUORUM);
     assert_int_equal(list(NULL), 0);
     (void)ask(2, "ACL SETUSER default -psync -sync");
@@ -451,9 +440,8 @@ static bool move_the_slot(size_t found, void *user)
     return true;
 }
 
-static void a_listing_fails_while_a_slot_moves(void **state)
+TEST(a_listing_fails_while_a_slot_moves)
 {
-    (void)state;
     begin(CLUSTER);
     hold(1);
     struct nodes_move move = {.slot = nodes_slot(&nodes, "orders:00")};
@@ -471,9 +459,8 @@ static void a_listing_fails_while_a_slot_moves(void **state)
     end();
 }
 
-static void a_lock_that_cannot_be_read_fails_the_listing(void **state)
+TEST(a_lock_that_cannot_be_read_fails_the_listing)
 {
-    (void)state;
     begin(ONE_SERVER);
     hold(1);
     run_script(0, "redis.call('SET', string.rep('k', 257), redis.call('GET', 'orders:00'), "
@@ -488,9 +475,8 @@ static void a_lock_that_cannot_be_read_fails_the_listing(void **state)
 }
 
 /* A reply that is longer than its share of the buffer is asked for again. */
-static void the_longest_keys_and_queues_are_listed(void **state)
+TEST(the_longest_keys_and_queues_are_listed)
 {
-    (void)state;
     watchdog(120);
     assert_done(nodes_open(&nodes, &(struct nodes_plan){.servers = 5}));
     operator_ = open_factory(nodes.url, &config);
@@ -505,14 +491,13 @@ static void the_longest_keys_and_queues_are_listed(void **state)
     end();
 }
 
-static void sharers_and_waiters_are_described(void **state)
+TEST(sharers_and_waiters_are_described)
 {
     const dlock_options modes[] = {{.holders = DLOCK_SHARED, .wait_ms = AMPLE_MS},
                                    {.holders = 5, .label = "first", .wait_ms = AMPLE_MS},
                                    {.wait_ms = AMPLE_MS}};
     static dlock_lock locks[4];
     static struct told told;
-    (void)state;
     begin(ONE_SERVER);
     for (int i = 0; i < 2; i++) {
         assert_yes(dlock_acquire(factory, &locks[i], "k", &modes[i]), &locks[i]);
@@ -543,9 +528,8 @@ static void sharers_and_waiters_are_described(void **state)
     end();
 }
 
-static void missing_rights_are_named_or_cost_only_the_names(void **state)
+TEST(missing_rights_are_named_or_cost_only_the_names)
 {
-    (void)state;
     begin(ONE_SERVER);
     (void)ask(0, "ACL SETUSER default -client");
     hold(12);
@@ -564,11 +548,10 @@ static void missing_rights_are_named_or_cost_only_the_names(void **state)
 }
 
 /* The reply to CLIENT LIST is then longer than any other that dlock accepts. */
-static void names_are_found_among_many_connections(void **state)
+TEST(names_are_found_among_many_connections)
 {
     enum { MANY = 400 };
     redisContext *others[MANY];
-    (void)state;
     begin(ONE_SERVER);
     for (int i = 0; i < MANY; i++) {
         others[i] = redisConnect("127.0.0.1", nodes.members[0].port);
@@ -584,10 +567,9 @@ static void names_are_found_among_many_connections(void **state)
 }
 
 /* CLUSTER NODES is this long if a cluster's slots are scattered. */
-static void a_server_command_may_have_a_long_reply(void **state)
+TEST(a_server_command_may_have_a_long_reply)
 {
     static char text[200000];
-    (void)state;
     begin(ONE_SERVER);
     memset(text, 'x', 150000);
     assert_done(nodes_ask(&nodes, 0, NULL, 0, "CONFIG SET masteruser %s", text));
@@ -604,9 +586,8 @@ static void close_operator(const dlock_event *event, void *user)
     dlock_close(operator_);
 }
 
-static void a_callback_may_close_the_factory_during_a_listing(void **state)
+TEST(a_callback_may_close_the_factory_during_a_listing)
 {
-    (void)state;
     begin(ONE_SERVER);
     dlock_close(operator_);
     operator_ = open_factory(nodes.url, &(dlock_config){.on_event = close_operator});
@@ -637,10 +618,9 @@ static void fork_in_on_event(const dlock_event *event, void *user)
     fork_once();
 }
 
-static void a_listing_ends_in_a_child_that_a_callback_has_forked(void **state)
+TEST(a_listing_ends_in_a_child_that_a_callback_has_forked)
 {
     dlock_config forks = config;
-    (void)state;
     forks.on_event = fork_in_on_event;
     begin(ONE_SERVER);
     hold(3);
@@ -675,13 +655,12 @@ static uint64_t fewest_commands(dlock_lock *lock, const dlock_options *options)
     }
 }
 
-static void a_label_costs_no_command(void **state)
+TEST(a_label_costs_no_command)
 {
     const dlock_options labelled[] = {{.label = "me"},
                                       {.label = "me", .no_fence = true},
                                       {.label = "me", .wait_ms = AMPLE_MS},
                                       {.label = "me", .holders = 2}};
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
         begin(set_up);
         for (size_t i = 0; i < COUNT(labelled) - (set_up == QUORUM); i++) {
@@ -695,13 +674,12 @@ static void a_label_costs_no_command(void **state)
     }
 }
 
-static void a_break_refuses_plain_data_unless_it_is_forced(void **state)
+TEST(a_break_refuses_plain_data_unless_it_is_forced)
 {
     static const char *const data[] = {"{\"user\":1}",   "[1,2]",     "<p>page</p>",   "{}",
                                        "a:1:{i:0;i:1;}", "user|i:1;", "\x80\x04K\x01."};
     static const char *const tokens[] = {"1", "web1:4242", "1797617462.456",
                                          "{0b5c6f3e-6a52-4c1e-9d0c-2f1b7f5e8a11}"};
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
         begin(set_up);
         for (size_t i = 0; i < COUNT(data) + COUNT(tokens); i++) {
@@ -721,10 +699,9 @@ static void a_break_refuses_plain_data_unless_it_is_forced(void **state)
     }
 }
 
-static void a_watch_follows_the_holder_on_each_set_up(void **state)
+TEST(a_watch_follows_the_holder_on_each_set_up)
 {
     const dlock_options briefly = {.expiry_ms = 3 * SHORT_MS, .label = "host:1"};
-    (void)state;
     for (int set_up = 0; set_up < SET_UPS; set_up++) {
         static struct told told;
         dlock_lock lock = DLOCK_INIT;
@@ -747,32 +724,7 @@ static void a_watch_follows_the_holder_on_each_set_up(void **state)
 
 int main(int argc, char **argv)
 {
-    static const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_lock_is_listed_once_and_in_order),
-        cmocka_unit_test(each_prefix_has_its_own_locks),
-        cmocka_unit_test(a_watch_follows_the_holder_on_each_set_up),
-        cmocka_unit_test(a_listing_follows_a_failover_and_needs_no_cluster_url),
-        cmocka_unit_test(a_quorum_lists_what_a_majority_holds),
-        cmocka_unit_test(data_is_not_listed),
-        cmocka_unit_test(a_key_that_has_become_data_since_the_search_is_skipped),
-        cmocka_unit_test(a_listing_does_not_count_as_a_use_of_data),
-        cmocka_unit_test(a_listing_provokes_no_error),
-        cmocka_unit_test(many_locks_share_their_round_trips),
-        cmocka_unit_test(a_replica_cannot_say_that_a_lock_is_free),
-        cmocka_unit_test(a_quorum_does_not_count_a_server_that_has_become_a_replica),
-        cmocka_unit_test(a_listing_fails_while_a_slot_moves),
-        cmocka_unit_test(a_lock_that_cannot_be_read_fails_the_listing),
-        cmocka_unit_test(the_longest_keys_and_queues_are_listed),
-        cmocka_unit_test(sharers_and_waiters_are_described),
-        cmocka_unit_test(missing_rights_are_named_or_cost_only_the_names),
-        cmocka_unit_test(names_are_found_among_many_connections),
-        cmocka_unit_test(a_server_command_may_have_a_long_reply),
-        cmocka_unit_test(a_callback_may_close_the_factory_during_a_listing),
-        cmocka_unit_test(a_listing_ends_in_a_child_that_a_callback_has_forked),
-        cmocka_unit_test(a_label_costs_no_command),
-        cmocka_unit_test(a_break_refuses_plain_data_unless_it_is_forced),
-    };
     (void)argc;
     program = strrchr(argv[0], '/') != NULL ? strrchr(argv[0], '/') + 1 : argv[0];
-    return run_side_by_side(tests, COUNT(tests), 3);
+    return run_side_by_side(3);
 }

@@ -101,7 +101,7 @@ static void pass_on(dlock_lock *lock, dlock_factory *to, const dlock_options *op
     assert_yes(dlock_extend(lock, 0), lock);
 }
 
-static void an_adopted_lock_has_the_name_of_its_last_adopter(void **state)
+TEST(an_adopted_lock_has_the_name_of_its_last_adopter, LIVE_PATIENT)
 {
     static const char *const names[] = {"host:7 one", "host:7 two", "host:7 three"};
     struct live *live = live_of(state);
@@ -134,7 +134,7 @@ static void an_adopted_lock_has_the_name_of_its_last_adopter(void **state)
 }
 
 /* The first renewal is due long after the watchdog. */
-static void an_adopter_learns_of_a_break_at_once(void **state)
+TEST(an_adopter_learns_of_a_break_at_once, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     set_user(live, "~* +@all");
@@ -168,7 +168,7 @@ static int64_t fence_key_ms(struct live *live)
     return server_integer(&live->server, "PTTL {orders:1}:fence");
 }
 
-static void an_adoption_is_stored_for_as_long_as_the_lock(void **state)
+TEST(an_adoption_is_stored_for_as_long_as_the_lock, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     set_user(live, "~orders:* ~{orders:*");
@@ -206,7 +206,7 @@ static void assert_is_denied(int count)
     assert_non_null(strstr(error.text, "denies this user"));
 }
 
-static void a_denial_of_all_requested_locks_is_a_failure(void **state)
+TEST(a_denial_of_all_requested_locks_is_a_failure, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     hold(live, "orders:1");
@@ -225,7 +225,7 @@ static void a_denial_of_all_requested_locks_is_a_failure(void **state)
     assert_logged_no_denial(live);
 }
 
-static void a_denial_of_some_requested_keys_is_a_warning(void **state)
+TEST(a_denial_of_some_requested_keys_is_a_warning, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
     set_user(live, "~orders:eu:* ~{orders:eu:*");
@@ -245,7 +245,7 @@ static void a_denial_of_some_requested_keys_is_a_warning(void **state)
     assert_logged_no_denial(live);
 }
 
-static void a_further_right_changes_no_listing(void **state)
+TEST(a_further_right_changes_no_listing, LIVE_PATIENT)
 {
     static const char *const rights[] = {"(~cache:* +@string)",
                                          "(~cache:* +@scripting)",
@@ -276,7 +276,7 @@ static void a_further_right_changes_no_listing(void **state)
 
 /* ---------------------------------------------------------------------------------- statistics */
 
-static void a_cache_counts_no_hit_and_no_miss_for_a_listing(void **state)
+TEST(a_cache_counts_no_hit_and_no_miss_for_a_listing, LIVE_PATIENT)
 {
     static const char *const users[] = {"~* +@all", "~* +memory|usage", "~orders:* ~{orders:*"};
     struct live *live = live_of(state);
@@ -297,7 +297,7 @@ static void a_cache_counts_no_hit_and_no_miss_for_a_listing(void **state)
     }
 }
 
-static void a_lock_is_found_with_any_length_of_key_and_among_other_types(void **state)
+TEST(a_lock_is_found_with_any_length_of_key_and_among_other_types, LIVE_PATIENT)
 {
     static const char *const users[] = {"~* +@all", "~* +memory|usage", "~* +type", "~*"};
     struct live *live = live_of(state);
@@ -321,15 +321,5 @@ static void a_lock_is_found_with_any_length_of_key_and_among_other_types(void **
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        LIVE_PATIENT(an_adopted_lock_has_the_name_of_its_last_adopter),
-        LIVE_PATIENT(an_adopter_learns_of_a_break_at_once),
-        LIVE_PATIENT(an_adoption_is_stored_for_as_long_as_the_lock),
-        LIVE_PATIENT(a_denial_of_all_requested_locks_is_a_failure),
-        LIVE_PATIENT(a_denial_of_some_requested_keys_is_a_warning),
-        LIVE_PATIENT(a_further_right_changes_no_listing),
-        LIVE_PATIENT(a_cache_counts_no_hit_and_no_miss_for_a_listing),
-        LIVE_PATIENT(a_lock_is_found_with_any_length_of_key_and_among_other_types),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return run_suite();
 }

@@ -1,10 +1,9 @@
 /* SHA-1, models that share a Lua state, many keys, and the cost of a script. */
 
-static void sha1_is_that_of_the_server_at_every_length(void **state)
+TEST(sha1_is_that_of_the_server_at_every_length)
 {
     char text[260];
     char hex[41];
-    (void)state;
     model_sha1("abc", 3, hex);
     assert_string_equal(hex, "a9993e364706816aba3e25717850c26c9cd0d89d");
     memset(text, ' ', sizeof text);
@@ -37,7 +36,7 @@ static void must_answer(struct model *model, struct model_client *client, const 
     free(out.bytes);
 }
 
-static void models_that_share_a_lua_share_nothing_else(void **state)
+TEST(models_that_share_a_lua_share_nothing_else)
 {
     struct model *models[2];
     struct model_client clients[2] = {{0}, {0}};
@@ -45,7 +44,6 @@ static void models_that_share_a_lua_share_nothing_else(void **state)
     int told[2] = {0, 0};
     char sum[41];
     char words[64];
-    (void)state;
     for (int i = 0; i < 2; i++) {
         models[i] = model_open(both.lua, count_message, &told[i]);
         listeners[i].user = &told[i];
@@ -79,14 +77,13 @@ static void models_that_share_a_lua_share_nothing_else(void **state)
 }
 
 /* Many keys, in the order in which they were made; and a line of many, in its order. */
-static void many_keys_and_members_keep_their_order(void **state)
+TEST(many_keys_and_members_keep_their_order)
 {
     struct model *model = model_open(both.lua, NULL, NULL);
     struct model_client client = {0};
     const struct model_key *line;
     struct model_key *key = NULL;
     int last = -1;
-    (void)state;
     for (int i = 0; i < 3000; i++) {
         char words[64];
         (void)snprintf(words, sizeof words, "SET key:%d v PX %d", i, i % 3 == 0 ? 5 : 50);
@@ -111,7 +108,7 @@ static void many_keys_and_members_keep_their_order(void **state)
     model_close(model);
 }
 
-static void a_script_call_costs_little(void **state)
+TEST(a_script_call_costs_little)
 {
     enum { CALLS = 20000 };
     struct model *model = model_open(both.lua, NULL, NULL);
@@ -119,7 +116,6 @@ static void a_script_call_costs_little(void **state)
     struct model_reply out = {0};
     int64_t began = now_ms();
     char sums[2][41];
-    (void)state;
     model_sha1(SCRIPT_TEXT(ACQUIRE), strlen(SCRIPT_TEXT(ACQUIRE)), sums[0]);
     model_sha1(SCRIPT_TEXT(RELEASE), strlen(SCRIPT_TEXT(RELEASE)), sums[1]);
     model_load_script(model, SCRIPT_TEXT(ACQUIRE), strlen(SCRIPT_TEXT(ACQUIRE)));

@@ -2,11 +2,10 @@
 
 /* ------------------------------------------------------------------------- each one on purpose */
 
-static void every_command_and_odd_script_is_compared_on_every_kind_of_key(void **state)
+TEST(every_command_and_odd_script_is_compared_on_every_kind_of_key)
 {
     static const char *const kinds[] = {"DEL K", "SET K O PX L", "SET K foreign", "ZADD K 1 a 2 b",
                                         "HSET K a 1"};
-    (void)state;
     both.tells = getenv("DLOCK_SEED") != NULL;
     for (size_t kind = 0; kind < COUNT(kinds); kind++) {
         sequence_begin(1, false);
@@ -74,11 +73,10 @@ static int64_t lease_at(int64_t *left)
 }
 
 /* A key is there while the clock says its last millisecond, with 0 of it left, and not after. */
-static void a_key_is_over_when_its_last_millisecond_is(void **state)
+TEST(a_key_is_over_when_its_last_millisecond_is)
 {
     int at_the_last = 0;
     int after_it = 0;
-    (void)state;
     sequence_begin(1, false);
     do_both("SELECT 0");
     for (int i = 0; i < 1000 && (at_the_last == 0 || after_it == 0); i++) {
@@ -104,10 +102,9 @@ static void a_key_is_over_when_its_last_millisecond_is(void **state)
 }
 
 /* Its own test, because a server hangs up on subscribers whose channels are taken away. */
-static void without_a_right_to_channels_nothing_is_published_or_subscribed(void **state)
+TEST(without_a_right_to_channels_nothing_is_published_or_subscribed)
 {
     static const char *const words[] = {"PUBLISH I hello", "SUBSCRIBE I", "PUBSUB NUMSUB I"};
-    (void)state;
     sequence_begin(1, false);
     model_switches(both.model)->no_channels = true;
     do_real("ACL SETUSER default resetchannels");
@@ -132,11 +129,10 @@ static void without_a_right_to_channels_nothing_is_published_or_subscribed(void 
 }
 
 /* They count for PUBLISH, and not for PUBSUB NUMSUB. */
-static void who_subscribes_to_a_pattern_is_counted_by_publish(void **state)
+TEST(who_subscribes_to_a_pattern_is_counted_by_publish)
 {
     static const char *const words[] = {"PUBLISH I hello", "PUBSUB NUMSUB I"};
     redisContext *monitor = server_connect(&both.server);
-    (void)state;
     sequence_begin(1, false);
     freeReplyObject(redisCommand(monitor, "PSUBSCRIBE *"));
     model_switches(both.model)->monitors = 1;
@@ -150,10 +146,9 @@ static void who_subscribes_to_a_pattern_is_counted_by_publish(void **state)
 }
 
 /* The rest of that section is of no interest to anybody here. */
-static void info_says_who_is_the_master(void **state)
+TEST(info_says_who_is_the_master)
 {
     struct line line = {0};
-    (void)state;
     sequence_begin(1, false);
     line_words(&line, "INFO replication");
     for (int i = 0; i < 2; i++) {
@@ -182,12 +177,11 @@ static bool real_knows(const char *command)
 }
 
 /* The model gets the commands that this server has. For the others, the errors are compared. */
-static void conditional_commands_answer_as_on_this_server(void **state)
+TEST(conditional_commands_answer_as_on_this_server)
 {
     static const char *const before[] = {"DEL k", "SET k a PX 900000", "SET k b", "ZADD k 1 a"};
     static const char *const commands[] = {"SET k a IFEQ a PX 500000", "SET k a IFEQ",
                                            "DELIFEQ k a", "DELEX k IFEQ a"};
-    (void)state;
     sequence_begin(1, false);
     struct model_switches *switches = model_switches(both.model);
     switches->has_set_ifeq = real_knows("SET k a IFEQ a");

@@ -124,10 +124,9 @@ static void compare_messages_of_nodes(void)
     redisFree(inbox);
 }
 
-static void nodes_answer_as_real_ones_at_each_stage_of_a_migration(void **state)
+TEST(nodes_answer_as_real_ones_at_each_stage_of_a_migration, pair_start, pair_stop)
 {
     int slot = model_slot("k", 1);
-    (void)state;
     assert_int_equal(model_slot("hia", 3), MODEL_SLOTS - 1);
     ask_node(0, "SET k v");
     ask_node(0, "ZADD {k}2 1 a 2 b");

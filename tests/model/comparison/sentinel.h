@@ -17,7 +17,7 @@ static redisContext *sentinel_start(const char *directory, pid_t *pid)
     return redisConnectUnix(address);
 }
 
-static void a_sentinel_answers_as_a_real_one_does(void **state)
+TEST(a_sentinel_answers_as_a_real_one_does)
 {
     static const char *const words[] = {"SENTINEL GET-MASTER-ADDR-BY-NAME led",
                                         "sentinel get-master-addr-by-name other",
@@ -49,7 +49,6 @@ static void a_sentinel_answers_as_a_real_one_does(void **state)
     struct model_client client = {0};
     pid_t pid = 0;
     redisContext *real = sentinel_start(both.server.directory, &pid);
-    (void)state;
     model_switches(model)->master = &master;
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         struct line line = {0};

@@ -164,14 +164,12 @@ static void run_sequences(bool own_clock)
     assert_true(count < 100 || (both.locks > (long)count && both.messages > (long)count / 2));
 }
 
-static void it_answers_and_keeps_and_tells_what_a_server_does(void **state)
+TEST(it_answers_and_keeps_and_tells_what_a_server_does)
 {
-    (void)state;
     run_sequences(false);
 }
 
-static void it_does_so_with_the_clock_of_the_server(void **state)
+TEST(it_does_so_with_the_clock_of_the_server)
 {
-    (void)state;
     run_sequences(true);
 }

@@ -5,9 +5,8 @@
 #include "tests/stress/judge/common.h"
 #include "tests/stress/paper.h"
 
-static void test_clashes_are_judged_by_the_intervals(void **state)
+TEST(test_clashes_are_judged_by_the_intervals)
 {
-    (void)state;
     for (int kind = NOTE_CLASH; kind <= NOTE_OLD_FENCE; kind++) {
         clear(2, 1);
         enter(0, 0, 10, 20, 10 + EXPIRY, 1);
@@ -30,9 +29,8 @@ static void test_clashes_are_judged_by_the_intervals(void **state)
     }
 }
 
-static void test_a_valid_write_is_not_turned_away(void **state)
+TEST(test_a_valid_write_is_not_turned_away)
 {
-    (void)state;
     clear(1, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     struct note *note = write_ledger(0, NOTE_FENCED, 50, 0);
@@ -61,9 +59,8 @@ static void write_guarded(int64_t at, enum guarded result, uint64_t overwritten)
     leave(0, 0, 3 * EXPIRY, 3 * EXPIRY + 5, DLOCK_LOST);
 }
 
-static void test_a_guarded_write_overwrites_only_what_it_has_read(void **state)
+TEST(test_a_guarded_write_overwrites_only_what_it_has_read)
 {
-    (void)state;
     write_guarded(100, GUARDED_WRITTEN, 5);
     assert_good();
     assert_int_equal(paper.verdict.guarded.writes, 1);
@@ -79,9 +76,8 @@ static void test_a_guarded_write_overwrites_only_what_it_has_read(void **state)
     assert_int_equal(paper.verdict.guarded.failed, 1);
 }
 
-static void test_only_a_late_guarded_write_is_rejected(void **state)
+TEST(test_only_a_late_guarded_write_is_rejected)
 {
-    (void)state;
     write_guarded(2 * EXPIRY, GUARDED_REJECTED, 0);
     assert_good();
     assert_int_equal(paper.verdict.guarded.late, 1);

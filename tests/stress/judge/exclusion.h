@@ -4,9 +4,8 @@
 
 #include "tests/stress/paper.h"
 
-static void test_one_after_another_is_good(void **state)
+TEST(test_one_after_another_is_good)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 100, 1);
     hold(1, 15, 105, 200, 2);
@@ -18,18 +17,16 @@ static void test_one_after_another_is_good(void **state)
     assert_int_equal(paper.verdict.released[DLOCK_OK], 3);
 }
 
-static void test_one_process_alone_is_good(void **state)
+TEST(test_one_process_alone_is_good)
 {
-    (void)state;
     clear(1, 1);
     hold(0, 10, 20, 30, 1);
     hold(0, 40, 50, 60, 2);
     assert_good();
 }
 
-static void test_nothing_acquired_proves_nothing(void **state)
+TEST(test_nothing_acquired_proves_nothing)
 {
-    (void)state;
     clear(0, 0);
     assert_false(verdict_good(judged()));
     clear(2, 1);
@@ -40,9 +37,8 @@ static void test_nothing_acquired_proves_nothing(void **state)
     assert_int_equal(paper.verdict.refused[DLOCK_UNREACHABLE], 1);
 }
 
-static void test_two_at_once_overlap(void **state)
+TEST(test_two_at_once_overlap)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 100, 1);
     hold(1, 15, 99, 200, 2);
@@ -54,9 +50,8 @@ static void test_two_at_once_overlap(void **state)
     assert_int_equal(finding->to, 100);
 }
 
-static void test_the_longest_hold_counts_not_the_last(void **state)
+TEST(test_the_longest_hold_counts_not_the_last)
 {
-    (void)state;
     clear(3, 1);
     hold(0, 10, 20, 500, 1);
     hold(1, 15, 100, 120, 2);
@@ -64,9 +59,8 @@ static void test_the_longest_hold_counts_not_the_last(void **state)
     assert_bad(FINDING_OVERLAP, 2);
 }
 
-static void test_keys_have_nothing_to_do_with_each_other(void **state)
+TEST(test_keys_have_nothing_to_do_with_each_other)
 {
-    (void)state;
     clear(2, 2);
     hold(0, 10, 20, 100, 9);
     enter(1, 1, 30, 40, 30 + EXPIRY, 3);
@@ -74,18 +68,16 @@ static void test_keys_have_nothing_to_do_with_each_other(void **state)
     assert_good();
 }
 
-static void test_given_back_and_granted_in_one_microsecond_is_good(void **state)
+TEST(test_given_back_and_granted_in_one_microsecond_is_good)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 100, 1);
     hold(1, 15, 100, 200, 2);
     assert_good();
 }
 
-static void test_validity_ends_a_hold(void **state)
+TEST(test_validity_ends_a_hold)
 {
-    (void)state;
     for (int early = 0; early < 2; early++) {
         clear(2, 1);
         enter(0, 0, 10, 20, 10 + EXPIRY, 1);
@@ -96,9 +88,8 @@ static void test_validity_ends_a_hold(void **state)
     }
 }
 
-static void test_renewal_lengthens_a_hold(void **state)
+TEST(test_renewal_lengthens_a_hold)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     write_note(0, NOTE_RENEWED, 0, EXPIRY)->until = 2 * EXPIRY;
@@ -107,9 +98,8 @@ static void test_renewal_lengthens_a_hold(void **state)
     assert_bad(FINDING_OVERLAP, 1);
 }
 
-static void test_release_that_says_ours_proves_the_lease(void **state)
+TEST(test_release_that_says_ours_proves_the_lease)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     leave(0, 0, 3 * EXPIRY, 3 * EXPIRY + 5, DLOCK_OK);
@@ -117,9 +107,8 @@ static void test_release_that_says_ours_proves_the_lease(void **state)
     assert_bad(FINDING_OVERLAP, 1);
 }
 
-static void test_work_that_stopped_ends_a_hold(void **state)
+TEST(test_work_that_stopped_ends_a_hold)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     write_note(0, NOTE_STALE, 0, 100)->code = DLOCK_LOST;
@@ -128,9 +117,8 @@ static void test_work_that_stopped_ends_a_hold(void **state)
     assert_good();
 }
 
-static void test_death_ends_a_hold(void **state)
+TEST(test_death_ends_a_hold)
 {
-    (void)state;
     for (int early = 0; early < 2; early++) {
         clear(2, 1);
         enter(0, 0, 10, 20, 10 + EXPIRY, 1);
@@ -142,9 +130,8 @@ static void test_death_ends_a_hold(void **state)
     }
 }
 
-static void test_who_asks_again_holds_no_more(void **state)
+TEST(test_who_asks_again_holds_no_more)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     hold(0, 500, 600, 700, 3);
@@ -152,9 +139,8 @@ static void test_who_asks_again_holds_no_more(void **state)
     assert_good();
 }
 
-static void test_killed_while_waiting_leaves_nothing(void **state)
+TEST(test_killed_while_waiting_leaves_nothing)
 {
-    (void)state;
     clear(2, 1);
     write_note(0, NOTE_ASKED, 0, 10);
     write_note(0, NOTE_WAITING, 0, 20);
@@ -167,9 +153,8 @@ static void test_killed_while_waiting_leaves_nothing(void **state)
 /* It held the lock at 600, and was stopped for so long that its validity had ended when it said so.
  * That is no crime, unless another held it then. If it does not know until when it held the lock,
  * it had it at some time between 500 and 5000. */
-static void test_a_grant_noted_too_late_still_had_its_instant(void **state)
+TEST(test_a_grant_noted_too_late_still_had_its_instant)
 {
-    (void)state;
     for (int bad = 0; bad < 2; bad++) {
         clear(2, 1);
         hold(0, 400, 450, bad ? 601 : 599, 1);
@@ -186,9 +171,8 @@ static void test_a_grant_noted_too_late_still_had_its_instant(void **state)
     }
 }
 
-static void test_lost_within_the_validity_is_found(void **state)
+TEST(test_lost_within_the_validity_is_found)
 {
-    (void)state;
     clear(1, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     leave(0, 0, 100, EXPIRY, DLOCK_LOST);

@@ -5,9 +5,8 @@
 #include "tests/stress/judge/common.h"
 #include "tests/stress/paper.h"
 
-static void test_loss_of_data_excuses_what_it_struck_only(void **state)
+TEST(test_loss_of_data_excuses_what_it_struck_only)
 {
-    (void)state;
     for (int fault = FAULT_LOSE_SERVER;; fault = FAULT_FLUSHALL) {
         clear(3, 1);
         enter(0, 0, 10, 20, 10 + EXPIRY, 1);
@@ -36,9 +35,8 @@ static void test_loss_of_data_excuses_what_it_struck_only(void **state)
     assert_bad(FINDING_OVERLAP, 1);
 }
 
-static void test_a_new_master_excuses_nothing_that_all_replicas_knew(void **state)
+TEST(test_a_new_master_excuses_nothing_that_all_replicas_knew)
 {
-    (void)state;
     for (int replicated = 0; replicated < 2; replicated++) {
         for (int fault = FAULT_FAILOVER; fault <= FAULT_STOP_MASTER; fault++) {
             clear(2, 1);
@@ -57,9 +55,8 @@ static void test_a_new_master_excuses_nothing_that_all_replicas_knew(void **stat
     }
 }
 
-static void test_loss_of_data_strikes_leases_that_were_running(void **state)
+TEST(test_loss_of_data_strikes_leases_that_were_running)
 {
-    (void)state;
     clear(3, 1);   /* before it was asked for, and after it was given back */
     write_fault(FAULT_FLUSHALL, -1, 500, 600);
     enter(0, 0, 1000, 1010, 1000 + EXPIRY / 2, 1);
@@ -91,7 +88,7 @@ static void test_loss_of_data_strikes_leases_that_were_running(void **state)
     assert_good();
 }
 
-static void test_a_cluster_and_a_quorum_must_survive_more(void **state)
+TEST(test_a_cluster_and_a_quorum_must_survive_more)
 {
     static const struct {
         enum setup setup;
@@ -103,7 +100,6 @@ static void test_a_cluster_and_a_quorum_must_survive_more(void **state)
         {SETUP_CLUSTER, FAULT_KILL_MASTER, false}, {SETUP_QUORUM, FAULT_LOSE_SERVER, true},
         {SETUP_QUORUM, FAULT_FLUSHALL, false},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         clear(2, 1);
         paper.history.setup = cases[i].setup;
@@ -114,7 +110,7 @@ static void test_a_cluster_and_a_quorum_must_survive_more(void **state)
     }
 }
 
-static void test_a_planned_failover_excuses_only_outside_its_conditions(void **state)
+TEST(test_a_planned_failover_excuses_only_outside_its_conditions)
 {
     static const struct {
         int fault;
@@ -129,7 +125,6 @@ static void test_a_planned_failover_excuses_only_outside_its_conditions(void **s
         {FAULT_FAILOVER, PLAN_SLOW, true, true},
         {FAULT_ROLLING_RESTART, PLAN_NONE, false, true},
     };
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         clear(2, 1);
         hold(0, 10, 20, 100, 1);
@@ -158,9 +153,8 @@ static void expire_in_failover(int64_t expiry_ms, enum manner manner, enum plan 
     write_fault(FAULT_FAILOVER, -1, 1000, 2000)->plan = plan;
 }
 
-static void test_a_renewed_lease_of_four_seconds_outlasts_maintenance(void **state)
+TEST(test_a_renewed_lease_of_four_seconds_outlasts_maintenance)
 {
-    (void)state;
     expire_in_failover(4000, MANNER_RENEW, PLAN_KEPT);
     assert_bad(FINDING_EXPIRED, 1);
     write_fault(FAULT_STOP_HOLDER, 1, 500, 3000);

@@ -4,14 +4,13 @@
 
 #include "tests/stress/paper.h"
 
-static void test_fences_grow(void **state)
+TEST(test_fences_grow)
 {
     static const struct {
         uint64_t fences[3];
         uint64_t bad;
     } cases[] = {{{1, 2, 3}, 0}, {{1, 5, 9}, 0}, {{1, 1, 2}, 1}, {{5, 4, 6}, 1},
                  {{5, 6, 4}, 1}, {{5, 3, 4}, 2}, {{0, 0, 0}, 2}, {{3, 9, 3}, 1}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         clear(3, 1);
         for (int j = 0; j < 3; j++) {
@@ -21,9 +20,8 @@ static void test_fences_grow(void **state)
     }
 }
 
-static void test_fences_grow_across_a_loss_of_data(void **state)
+TEST(test_fences_grow_across_a_loss_of_data)
 {
-    (void)state;
     clear(2, 1);
     hold(0, 10, 20, 90, 7);
     write_fault(FAULT_FLUSHALL, -1, 100, 150);
@@ -32,9 +30,8 @@ static void test_fences_grow_across_a_loss_of_data(void **state)
 }
 
 /* Nobody knows which of the two was granted first: one was stopped for very long. */
-static void test_fences_of_an_unknown_order_differ_at_least(void **state)
+TEST(test_fences_of_an_unknown_order_differ_at_least)
 {
-    (void)state;
     for (int i = 0; i < 3; i++) {
         clear(2, 1);
         enter(0, 0, 10, 9000, 0, (uint64_t[]){4, 6, 5}[i]);

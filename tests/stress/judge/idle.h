@@ -36,9 +36,8 @@ static void assert_idle(int64_t from, int64_t to, int64_t allowed, int64_t too_l
     assert_int_equal(idleness.too_long, 0);
 }
 
-static void test_a_lock_given_back_is_had_at_once(void **state)
+TEST(test_a_lock_given_back_is_had_at_once)
 {
-    (void)state;
     write_idle(10, DLOCK_OK, 4 * SECOND);
     assert_idle(SECOND, 4 * SECOND, 3 * SECOND, 0);
     write_idle(10, DLOCK_OK, 4 * SECOND + 7);
@@ -49,18 +48,16 @@ static void test_a_lock_given_back_is_had_at_once(void **state)
     assert_idle(10 * SECOND, 60 * SECOND, 3 * SECOND, 47 * SECOND);
 }
 
-static void test_a_lock_not_given_back_is_had_after_its_lease(void **state)
+TEST(test_a_lock_not_given_back_is_had_after_its_lease)
 {
-    (void)state;
     write_idle(10, DLOCK_UNREACHABLE, 9 * SECOND);
     assert_idle(SECOND, 9 * SECOND, 8 * SECOND, 0);
     write_idle(10, DLOCK_LOST, 10 * SECOND);
     assert_idle(SECOND, 10 * SECOND, 8 * SECOND, SECOND);
 }
 
-static void test_who_asks_again_has_wanted_it_all_the_time(void **state)
+TEST(test_who_asks_again_has_wanted_it_all_the_time)
 {
-    (void)state;
     write_idle(10, DLOCK_OK, 0);
     for (int i = 1; i < 5; i++) {
         write_note(1, NOTE_REFUSED, 0, i * SECOND)->code = DLOCK_TIMEOUT;
@@ -70,9 +67,8 @@ static void test_who_asks_again_has_wanted_it_all_the_time(void **state)
     assert_idle(SECOND, 5 * SECOND, 3 * SECOND, SECOND);
 }
 
-static void test_who_cannot_ask_does_not_count(void **state)
+TEST(test_who_cannot_ask_does_not_count)
 {
-    (void)state;
     for (int whom = -1; whom < 2; whom++) {
         write_idle(10, DLOCK_OK, 12 * SECOND);
         write_fault(FAULT_NETWORK, whom, 5, 10 * SECOND);
@@ -85,9 +81,8 @@ static void test_who_cannot_ask_does_not_count(void **state)
 }
 
 /* Each of them, unless one lined up when it had been cut off already. */
-static void test_who_vanished_in_line_costs_two_seconds(void **state)
+TEST(test_who_vanished_in_line_costs_two_seconds)
 {
-    (void)state;
     write_idle(10, DLOCK_OK, 9 * SECOND);
     write_note(2, NOTE_ASKED, 0, 20);
     write_note(3, NOTE_ASKED, 0, 20);

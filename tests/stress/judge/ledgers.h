@@ -5,9 +5,8 @@
 #include "tests/stress/judge/common.h"
 #include "tests/stress/paper.h"
 
-static void test_ledgers_that_agree_are_good(void **state)
+TEST(test_ledgers_that_agree_are_good)
 {
-    (void)state;
     clear(2, 1);
     for (int i = 0; i < 2; i++) {
         enter(i, 0, 1000 * i, 1000 * i + 10, 1000 * i + EXPIRY, (uint64_t)i + 1);
@@ -54,9 +53,8 @@ static void stopped_writer(void)
     paper.fenced_ledger[0] = 2;
 }
 
-static void test_a_stopped_writer_loses_updates_and_a_fence_does_not(void **state)
+TEST(test_a_stopped_writer_loses_updates_and_a_fence_does_not)
 {
-    (void)state;
     stopped_writer();
     assert_good();
     assert_int_equal(paper.verdict.lost_unfenced, 2);
@@ -72,9 +70,8 @@ static void test_a_stopped_writer_loses_updates_and_a_fence_does_not(void **stat
 }
 
 /* 2 reads what 1 read, although both hold the lock and nobody stayed too long. */
-static void test_lost_updates_without_an_overstay_are_found(void **state)
+TEST(test_lost_updates_without_an_overstay_are_found)
 {
-    (void)state;
     stopped_writer();
     paper.notes[2][2].before = 0;
     paper.notes[2][2].after = 1;
@@ -89,9 +86,8 @@ static void test_lost_updates_without_an_overstay_are_found(void **state)
     assert_good();
 }
 
-static void test_who_is_killed_may_leave_a_write_without_a_note(void **state)
+TEST(test_who_is_killed_may_leave_a_write_without_a_note)
 {
-    (void)state;
     clear(2, 1);
     enter(0, 0, 10, 20, 10 + EXPIRY, 1);
     paper.ledger[0] = 1;

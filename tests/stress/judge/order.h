@@ -25,9 +25,8 @@ static struct note *overtake(int64_t asked)
     return first;
 }
 
-static void test_who_was_first_in_line_is_served_first(void **state)
+TEST(test_who_was_first_in_line_is_served_first)
 {
-    (void)state;
     overtake(31);
     assert_bad(FINDING_OVERTAKEN, 1);
     assert_int_equal(paper.verdict.examples[FINDING_OVERTAKEN][0].process, 1);
@@ -64,9 +63,8 @@ static void test_who_was_first_in_line_is_served_first(void **state)
     assert_good();
 }
 
-static void test_who_was_disturbed_may_be_overtaken(void **state)
+TEST(test_who_was_disturbed_may_be_overtaken)
 {
-    (void)state;
     static const int struck[] = {1, -1, 2};
     for (int i = 0; i < 3; i++) {
         overtake(31);
@@ -105,9 +103,8 @@ static void test_who_was_disturbed_may_be_overtaken(void **state)
 }
 
 /* Its turn came, and nobody took the key for half a lease. */
-static void test_who_slept_through_its_turn_may_be_overtaken(void **state)
+TEST(test_who_slept_through_its_turn_may_be_overtaken)
 {
-    (void)state;
     for (int slept = 0; slept < 2; slept++) {
         clear(3, 1);
         hold(0, 10, 20, 100, 1);
@@ -127,9 +124,8 @@ static void test_who_slept_through_its_turn_may_be_overtaken(void **state)
     assert_bad(FINDING_OVERTAKEN, 1);
 }
 
-static void test_waits_that_nothing_explains_are_found(void **state)
+TEST(test_waits_that_nothing_explains_are_found)
 {
-    (void)state;
     clear(2, 1);
     int64_t most = 2 * 2 * EXPIRY + judge_settle_us(&paper.history) + 7000000;
     paper.history.ended = 10 * most;
@@ -170,9 +166,8 @@ static void test_waits_that_nothing_explains_are_found(void **state)
     assert_good();
 }
 
-static void test_gaps_are_those_to_a_waiter(void **state)
+TEST(test_gaps_are_those_to_a_waiter)
 {
-    (void)state;
     clear(2, 1);
     for (int i = 0; i < 100; i++) {
         int64_t at = 1000 * i;

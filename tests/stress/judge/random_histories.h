@@ -304,13 +304,12 @@ static void run_model(enum defect defect, int processes, int keys, int steps, in
     paper.history.ended = model.now + 1;
 }
 
-static void test_a_lock_that_works_is_accepted(void **state)
+TEST(test_a_lock_that_works_is_accepted)
 {
     uint64_t overstays = 0;
     uint64_t excused = 0;
     uint64_t lost = 0;
     uint64_t killed = 0;
-    (void)state;
     for (int round = 0; round < 400; round++) {
         uint64_t used = seed;
         int processes = 1 + (int)below(PROCESSES);
@@ -330,7 +329,7 @@ static void test_a_lock_that_works_is_accepted(void **state)
     assert_true(overstays > 100 && excused > 100 && lost > 100 && killed > 100);
 }
 
-static void test_each_broken_lock_is_found(void **state)
+TEST(test_each_broken_lock_is_found)
 {
     static const struct {
         enum defect defect;
@@ -343,7 +342,6 @@ static void test_each_broken_lock_is_found(void **state)
                  {LEASE_DROPPED, FINDING_GONE, 0},         {WORD_LOST, FINDING_STARVED, 0},
                  {STORE_ASLEEP, FINDING_LOST_FENCED, 60},  {STORE_STRICT, FINDING_TURNED_AWAY, 0},
                  {LEDGER_SLIPS, FINDING_LOST_UNFENCED, 0}, {TWO_HOLDERS, FINDING_LOST_UNFENCED, 0}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         int found = 0;
         for (int round = 0; round < 10; round++) {

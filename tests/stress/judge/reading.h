@@ -4,12 +4,11 @@
 
 #include "tests/stress/paper.h"
 
-static void test_nonsense_is_not_judged(void **state)
+TEST(test_nonsense_is_not_judged)
 {
     static const int16_t wrong[][2] = {{NOTE_ENTERED, 0}, {NOTE_LEAVING, 0}, {NOTE_LEFT, 0},
                                        {NOTE_WROTE, 0},   {NOTE_CLASH, 0},   {NOTE_DIED + 1, 0},
                                        {-1, 0},           {NOTE_ASKED, 1},   {NOTE_ASKED, -1}};
-    (void)state;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         clear(1, 1);
         write_note(0, wrong[i][0], wrong[i][1], 10);

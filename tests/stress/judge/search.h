@@ -56,11 +56,10 @@ static void random_calls(struct call *calls, int count, int64_t times)
     }
 }
 
-static void test_the_sweeps_decide_what_a_search_decides(void **state)
+TEST(test_the_sweeps_decide_what_a_search_decides)
 {
     enum { ROUNDS = 60000 };
     int counts[3] = {0};
-    (void)state;
     for (int round = 0; round < ROUNDS; round++) {
         struct call calls[PROCESSES];
         int count = 2 + (int)below(5);

@@ -32,10 +32,9 @@ static bool exists(const char *path)
     return stat(path, &what) == 0;
 }
 
-static void nothing_is_left(void **state)
+TEST(nothing_is_left)
 {
     char directory[SERVER_PATH_MAX];
-    (void)state;
     int before = entries_of("/proc/self/fd");
     assert_int_equal(setup(state), 0);
     memcpy(directory, world.server.directory, sizeof directory);
@@ -90,12 +89,11 @@ static _Noreturn void start_and_be_killed(int out)
 
 /* What a process has started ends with it when it is killed. This one becomes the parent of those
  * that have lost theirs, so that it sees them end. */
-static void what_is_killed_takes_all_with_it(void **state)
+TEST(what_is_killed_takes_all_with_it)
 {
     int ends[2];
     struct told told;
     pid_t heir;
-    (void)state;
     assert_int_equal(prctl(PR_SET_CHILD_SUBREAPER, 1L, 0L, 0L, 0L), 0);
     assert_int_equal(pipe(ends), 0);
     pid_t middle = fork();
@@ -121,11 +119,10 @@ static void what_is_killed_takes_all_with_it(void **state)
     prctl(PR_SET_CHILD_SUBREAPER, 0L, 0L, 0L, 0L);
 }
 
-static void a_server_that_cannot_be_started_says_so(void **state)
+TEST(a_server_that_cannot_be_started_says_so)
 {
     struct server server;
     char *path = strdup(getenv("PATH"));
-    (void)state;
     setenv("PATH", "/nowhere", 1);
     assert_false(server_open(&server));
     assert_non_null(strstr(server.why, "no redis-server could be started"));

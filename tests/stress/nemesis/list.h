@@ -20,9 +20,8 @@ enum { SERVER = 1 << FAULT_STOP_SERVER | 1 << FAULT_RESTART_SERVER | 1 << FAULT_
 enum { GUEST = ALL & ~CONSENT & ~SERVER & ~(1 << FAULT_CLOCK_BACK) };
 enum { CLUSTER = (FLEET & ~(1 << FAULT_KILL_SENTINEL)) | 1 << FAULT_MOVE_SLOT };
 
-static void lists_are_read(void **state)
+TEST(lists_are_read)
 {
-    (void)state;
     static const struct {
         const char *list;
         enum origin origin;
@@ -79,7 +78,7 @@ static void lists_are_read(void **state)
     }
 }
 
-static void every_fault_is_explained(void **state)
+TEST(every_fault_is_explained)
 {
 #define FAULT(name, text, means, outside) "  " text " ",
     static const char *const names[] = {FAULTS(FAULT)};
@@ -87,7 +86,6 @@ static void every_fault_is_explained(void **state)
     char *text = NULL;
     size_t size = 0;
     int lines = 0;
-    (void)state;
     FILE *out = open_memstream(&text, &size);
     assert_non_null(out);
     nemesis_list(out);

@@ -37,9 +37,8 @@ static int64_t stop_of(int victim)
     return note->to - note->from;
 }
 
-static void a_holder_is_stopped_for_longer_than_a_lease(void **state)
+TEST(a_holder_is_stopped_for_longer_than_a_lease, WITH_SERVER)
 {
-    (void)state;
     one_of_each();
     open_nemesis("stop-holder", NULL, 1);
     for (int i = 0; i < 3; i++) {
@@ -48,9 +47,8 @@ static void a_holder_is_stopped_for_longer_than_a_lease(void **state)
     assert_int_equal(world.notes[0].fault, FAULT_STOP_HOLDER);
 }
 
-static void a_waiter_is_stopped_and_goes_on(void **state)
+TEST(a_waiter_is_stopped_and_goes_on, WITH_SERVER)
 {
-    (void)state;
     one_of_each();
     open_nemesis("stop-waiter", NULL, 1);
     for (int i = 0; i < 3; i++) {
@@ -60,10 +58,9 @@ static void a_waiter_is_stopped_and_goes_on(void **state)
 }
 
 /* Stopping takes a moment, and whoever has left meanwhile is no holder. */
-static void who_was_struck_is_where_it_was_wanted(void **state)
+TEST(who_was_struck_is_where_it_was_wanted, WITH_SERVER)
 {
     int process;
-    (void)state;
     start_child(3, HOLDING, true);
     open_nemesis("stop-holder", NULL, 1);
     for (uint32_t i = 0; i < 8; i++) {
@@ -100,24 +97,21 @@ static void one_is_killed(const char *name, int victim, int fault)
     drive(2);   /* the one that takes its place is not spared */
 }
 
-static void a_holder_is_killed(void **state)
+TEST(a_holder_is_killed, WITH_SERVER)
 {
-    (void)state;
     one_is_killed("kill-holder", 1, FAULT_KILL_HOLDER);
 }
 
-static void a_waiter_is_killed(void **state)
+TEST(a_waiter_is_killed, WITH_SERVER)
 {
-    (void)state;
     one_is_killed("kill-waiter", 2, FAULT_KILL_WAITER);
 }
 
 /* The process that takes the place of one that was stopped and then killed must not be told to go
  * on for it, nor be harmed; and the stop ends. */
-static void a_stopped_one_may_be_killed(void **state)
+TEST(a_stopped_one_may_be_killed, WITH_SERVER)
 {
     int process;
-    (void)state;
     start_child(1, HOLDING, false);
     open_nemesis("stop-holder", NULL, 1);
     drive_until(one_stands, &process);
@@ -129,10 +123,9 @@ static void a_stopped_one_may_be_killed(void **state)
     assert_int_equal(state_of(pid), 'T');
 }
 
-static void calm_lets_the_stopped_go_on(void **state)
+TEST(calm_lets_the_stopped_go_on, WITH_SERVER)
 {
     int process;
-    (void)state;
     world.expiry_ms = 60000;   /* by itself it would stand for longer than that */
     one_of_each();
     open_nemesis("stop-holder", NULL, 1);

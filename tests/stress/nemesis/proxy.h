@@ -28,7 +28,7 @@ static const dlock_config patient = {.connect_timeout_ms = LIMIT_MS,
                                      .command_timeout_ms = LIMIT_MS};
 
 /* Each fault of the proxy reaches the library in a process that was diverted. */
-static void the_proxy_strikes_through_the_nemesis(void **state)
+TEST(the_proxy_strikes_through_the_nemesis, WITH_SERVER)
 {
     static const struct {
         const char *name;
@@ -37,7 +37,6 @@ static void the_proxy_strikes_through_the_nemesis(void **state)
                  {"proxy-cut", FAULT_PROXY_CUT},
                  {"proxy-drip", FAULT_PROXY_DRIP},
                  {"proxy-swallow", FAULT_PROXY_SWALLOW}};
-    (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         uint32_t before = notes_taken();
         open_nemesis(cases[i].name, NULL, 1);
@@ -62,9 +61,8 @@ static void the_proxy_strikes_through_the_nemesis(void **state)
 }
 
 /* A fault that met nothing is not put down. */
-static void a_proxy_that_meets_nobody_has_done_nothing(void **state)
+TEST(a_proxy_that_meets_nobody_has_done_nothing, WITH_SERVER)
 {
-    (void)state;
     open_nemesis("proxy-cut", NULL, 1);
     for (int i = 0; i < 2500; i++) {
         step();
@@ -100,6 +98,8 @@ static int proxy_teardown(void **state)
     return teardown(state);
 }
 
+#define WITH_PROXY proxy_setup, proxy_teardown
+
 static void give(struct proxy_order what)
 {
     int64_t limit = now_us() + LIMIT_MS * INT64_C(1000);
@@ -132,11 +132,10 @@ static void say(redisContext *link, const char *text)
     assert_int_equal(send(link->fd, text, strlen(text), MSG_NOSIGNAL), strlen(text));
 }
 
-static void the_proxy_changes_nothing_by_itself(void **state)
+TEST(the_proxy_changes_nothing_by_itself, WITH_PROXY)
 {
     enum { SIZE = 3000000 };
     char *big = malloc(SIZE);
-    (void)state;
     assert_non_null(big);
     for (int i = 0; i < SIZE; i++) {
         big[i] = (char)(i * 7 + i / 251);
@@ -164,10 +163,9 @@ static void the_proxy_changes_nothing_by_itself(void **state)
     free(big);
 }
 
-static void delayed_replies_come_late_and_whole(void **state)
+TEST(delayed_replies_come_late_and_whole, WITH_PROXY)
 {
     char text[64];
-    (void)state;
     redisContext *link = join_proxy();
     order(PROXY_DELAY, 1000, 60000, 90000);
     for (int i = 0; i < 3; i++) {
@@ -187,10 +185,9 @@ static void delayed_replies_come_late_and_whole(void **state)
     redisFree(link);
 }
 
-static void a_cut_leaves_a_part_of_the_reply(void **state)
+TEST(a_cut_leaves_a_part_of_the_reply, WITH_PROXY)
 {
     bool seen[7] = {false};
-    (void)state;
     for (int i = 0; i < 60; i++) {
         struct proxy_order what = {.fault = PROXY_CUT, .share = 1000, .seed = (uint64_t)i};
         char text[64];
@@ -217,10 +214,9 @@ static void a_cut_leaves_a_part_of_the_reply(void **state)
     }
 }
 
-static void dripping_replies_come_a_byte_at_a_time(void **state)
+TEST(dripping_replies_come_a_byte_at_a_time, WITH_PROXY)
 {
     char text[64];
-    (void)state;
     redisContext *link = join_proxy();
     order(PROXY_DRIP, 1000, 10000, 10000);
     int64_t asked = now_us();
@@ -237,10 +233,9 @@ static void dripping_replies_come_a_byte_at_a_time(void **state)
     redisFree(link);
 }
 
-static void swallowed_requests_are_executed(void **state)
+TEST(swallowed_requests_are_executed, WITH_PROXY)
 {
     char text[64];
-    (void)state;
     redisContext *link = join_proxy();
     redisContext *idle = join_proxy();
     order(PROXY_SWALLOW, 1000, 0, 0);
@@ -258,12 +253,11 @@ static void swallowed_requests_are_executed(void **state)
     redisFree(idle);
 }
 
-static void some_connections_are_struck_and_others_not(void **state)
+TEST(some_connections_are_struck_and_others_not, WITH_PROXY)
 {
     enum { LINKS = 60 };
     redisContext *links[LINKS];
     int struck = 0;
-    (void)state;
     for (int i = 0; i < LINKS / 2; i++) {
         links[i] = join_proxy();
     }
@@ -284,11 +278,10 @@ static void some_connections_are_struck_and_others_not(void **state)
     assert_int_equal(proxy_struck(&proxy, PROXY_CUT), struck);
 }
 
-static void an_aimed_order_drops_one_reply_of_its_kind(void **state)
+TEST(an_aimed_order_drops_one_reply_of_its_kind, WITH_PROXY)
 {
     dlock_factory *factory = dlock_open(world.server.url, &patient, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     give((struct proxy_order){.fault = PROXY_SWALLOW, .aim = PROXY_RELEASE});
     assert_true(dlock_acquire(factory, &lock, "k", NULL));
     assert_int_equal(proxy_hits(&proxy), 0);
@@ -308,12 +301,11 @@ static void an_aimed_order_drops_one_reply_of_its_kind(void **state)
 }
 
 /* Only the reply to the script says whether a lock was granted or released. */
-static void only_replies_that_did_something_count_as_lost(void **state)
+TEST(only_replies_that_did_something_count_as_lost, WITH_PROXY)
 {
     dlock_factory *factory = dlock_open(world.server.url, &patient, NULL);
     dlock_lock lock = DLOCK_INIT;
     char text[64];
-    (void)state;
     assert_true(dlock_acquire(factory, &lock, "k", NULL) && dlock_release(&lock));
     dlock_close(factory);
     redisContext *link = join_proxy();
@@ -348,13 +340,12 @@ static void only_replies_that_did_something_count_as_lost(void **state)
 }
 
 /* A minority's lost reply is masked by the other servers. */
-static void a_quorum_loses_a_grant_only_with_a_majority(void **state)
+TEST(a_quorum_loses_a_grant_only_with_a_majority, WITH_PROXY)
 {
     static struct nodes nodes;
     char url[NODES_URL_MAX + 16];
     char text[64];
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_true(nodes_open(&nodes, &(struct nodes_plan){.servers = 3}));
     (void)snprintf(url, sizeof url, "%s?abstain_ms=0", nodes.url);
     proxy_close(&proxy);
@@ -382,13 +373,12 @@ static void a_quorum_loses_a_grant_only_with_a_majority(void **state)
 }
 
 /* The client accepts any certificate, so the proxy must check the one of the server. */
-static void the_proxy_reads_tls_and_checks_the_server(void **state)
+TEST(the_proxy_reads_tls_and_checks_the_server, WITH_PROXY)
 {
     static struct nodes nodes;
     char url[2 * NODES_URL_MAX];
     dlock_config config = patient;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_true(nodes_open(&nodes, &(struct nodes_plan){.servers = 1, .tls = true}));
     (void)snprintf(url, sizeof url, "%s?tls_ca_file=%s", nodes.url, nodes.authority);
     proxy_close(&proxy);
@@ -410,11 +400,10 @@ static void the_proxy_reads_tls_and_checks_the_server(void **state)
     nodes_close(&nodes);
 }
 
-static void what_a_sentinel_sends_is_spared(void **state)
+TEST(what_a_sentinel_sends_is_spared, WITH_PROXY)
 {
     char text[64];
     redisContext *link = join_proxy();
-    (void)state;
     order(PROXY_SWALLOW, 1000, 0, 0);
     ask(link, text, "SENTINEL MASTER name");
     ask(link, text, "PING");
@@ -422,14 +411,13 @@ static void what_a_sentinel_sends_is_spared(void **state)
     redisFree(link);
 }
 
-static void a_dead_server_still_refuses_connections(void **state)
+TEST(a_dead_server_still_refuses_connections, WITH_PROXY)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
     socklen_t length = sizeof address;
     int error = 0;
     int closed = socket(AF_INET, SOCK_STREAM, 0);
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0);
-    (void)state;
     assert_int_equal(bind(closed, (struct sockaddr *)&address, length), 0);
     assert_int_equal(getsockname(closed, (struct sockaddr *)&address, &length), 0);
     assert_int_equal(detour_connect(fd, (struct sockaddr *)&address, length), -1);
@@ -456,12 +444,11 @@ static void run_for(dlock_factory *factory, int wait_ms)
     dlock_process(factory);
 }
 
-static void a_held_grant_outlasts_other_orders(void **state)
+TEST(a_held_grant_outlasts_other_orders, WITH_PROXY)
 {
     dlock_factory *factory = dlock_open(world.server.url, &patient, NULL);
     dlock_lock lock = DLOCK_INIT;
     int answer = -1;
-    (void)state;
     give((struct proxy_order){.fault = PROXY_DELAY, .aim = PROXY_GRANT, .most_us = 500000});
     int64_t began = now_us();
     assert_true(dlock_fd(factory) >= 0);
@@ -479,12 +466,11 @@ static void a_held_grant_outlasts_other_orders(void **state)
     dlock_close(factory);
 }
 
-static void the_gate_holds_an_acquire_until_it_opens(void **state)
+TEST(the_gate_holds_an_acquire_until_it_opens, WITH_PROXY)
 {
     dlock_factory *factory = dlock_open(world.server.url, &patient, NULL);
     dlock_lock lock = DLOCK_INIT;
     int64_t limit = now_us() + LIMIT_MS * INT64_C(1000);
-    (void)state;
     assert_true(dlock_acquire(factory, &lock, "j", NULL) && dlock_release(&lock));
 
     give((struct proxy_order){.gate = PROXY_GATE_CLOSE, .most_us = LIMIT_MS * INT64_C(1000)});
@@ -509,11 +495,10 @@ static void the_gate_holds_an_acquire_until_it_opens(void **state)
     dlock_close(factory);
 }
 
-static void a_switch_is_delayed_but_not_a_promotion(void **state)
+TEST(a_switch_is_delayed_but_not_a_promotion, WITH_PROXY)
 {
     redisContext *link = join_proxy();
     char text[64];
-    (void)state;
     ask(link, text, "SUBSCRIBE +switch-master");
     ask(link, text, "SUBSCRIBE +promoted-slave");
     proxy_delay_switches(&proxy, LIMIT_MS * INT64_C(2000));
@@ -533,14 +518,13 @@ static void a_switch_is_delayed_but_not_a_promotion(void **state)
     redisFree(link);
 }
 
-static void a_lost_hand_off_ends_its_connection_late(void **state)
+TEST(a_lost_hand_off_ends_its_connection_late, WITH_PROXY)
 {
     static const char hand_off[] = "g dl1-0123456789abcdef0123456789abcdef 7 8";
     static const char hint[] = "h a-key-whose-name-is-longer-than-any-owner";
     redisContext *inbox = join_proxy();
     redisContext *sender = join_proxy();
     void *message = NULL;
-    (void)state;
     freeReplyObject(redisCommand(inbox, "SUBSCRIBE inbox"));
     give((struct proxy_order){.fault = PROXY_CUT, .aim = PROXY_HAND_OFF, .most_us = 50000});
 
@@ -571,12 +555,11 @@ static long resident_kb(pid_t pid)
     return pages * sysconf(_SC_PAGESIZE) / 1024;
 }
 
-static void what_nobody_reads_is_not_kept_in_the_proxy(void **state)
+TEST(what_nobody_reads_is_not_kept_in_the_proxy, WITH_PROXY)
 {
     enum { SIZE = 20000000, ASKED = 5 };
     static char text[1 << 20];
     int64_t all = 0;
-    (void)state;
     char *big = calloc(1, SIZE);
     assert_non_null(big);
     redisContext *direct = join(world.server.url);
@@ -601,10 +584,9 @@ static void what_nobody_reads_is_not_kept_in_the_proxy(void **state)
     redisFree(link);
 }
 
-static void without_a_server_the_proxy_hangs_up(void **state)
+TEST(without_a_server_the_proxy_hangs_up, WITH_PROXY)
 {
     char text[64];
-    (void)state;
     redisContext *before = join_proxy();
     server_crash(&world.server);
     assert_int_equal(hear(before, text, sizeof text, LIMIT_MS), 0);
@@ -612,10 +594,9 @@ static void without_a_server_the_proxy_hangs_up(void **state)
 }
 
 /* What the server says last is told, although it has hung up, and late, if late is the order. */
-static void the_last_words_of_the_server_are_told(void **state)
+TEST(the_last_words_of_the_server_are_told, WITH_PROXY)
 {
     static const enum proxy_fault faults[] = {PROXY_PASS, PROXY_DELAY, PROXY_DRIP};
-    (void)state;
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         char text[64];
         size_t length = 0;
@@ -634,9 +615,8 @@ static void the_last_words_of_the_server_are_told(void **state)
 }
 
 /* And so are those of a client. */
-static void the_last_words_of_a_client_are_told(void **state)
+TEST(the_last_words_of_a_client_are_told, WITH_PROXY)
 {
-    (void)state;
     for (int i = 0; i < 50; i++) {
         redisContext *link = join_proxy();
         say(link, "INCR count\r\n");
@@ -652,9 +632,8 @@ static void the_last_words_of_a_client_are_told(void **state)
     }
 }
 
-static void connections_come_and_go(void **state)
+TEST(connections_come_and_go, WITH_PROXY)
 {
-    (void)state;
     order(PROXY_CUT, 300, 0, 0);
     for (int i = 0; i < 2000; i++) {
         redisContext *link = join_proxy();
@@ -686,10 +665,9 @@ static int64_t processor_us(pid_t pid)
     return used.tv_sec * INT64_C(1000000) + used.tv_nsec / 1000;
 }
 
-static void the_proxy_sleeps_while_nothing_happens(void **state)
+TEST(the_proxy_sleeps_while_nothing_happens, WITH_PROXY)
 {
     char text[64];
-    (void)state;
     redisContext *link = join_proxy();
     redisContext *gone = join_proxy();
     order(PROXY_DELAY, 1000, 600000000, 600000000);

@@ -8,9 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-static void between_storms_there_is_a_lull(void **state)
+TEST(between_storms_there_is_a_lull, WITH_SERVER)
 {
-    (void)state;
     open_nemesis("script-flush", NULL, 1);
     int64_t began = now_us();
     nemesis_step(world.nemesis, began);
@@ -24,11 +23,10 @@ static void between_storms_there_is_a_lull(void **state)
     assert_int_equal(notes_taken(), 2);
 }
 
-static void a_seed_repeats_the_choices(void **state)
+TEST(a_seed_repeats_the_choices, WITH_SERVER)
 {
     enum { COUNT = 8 };
     int fault[3][COUNT];
-    (void)state;
     for (int run = 0; run < 3; run++) {
         uint32_t before = notes_taken();
         open_nemesis("script-flush,flushall", NULL, run < 2 ? 5 : 6);
@@ -43,9 +41,8 @@ static void a_seed_repeats_the_choices(void **state)
     assert_memory_not_equal(fault[0], fault[2], sizeof fault[0]);
 }
 
-static void each_fault_comes_before_any_is_repeated(void **state)
+TEST(each_fault_comes_before_any_is_repeated, WITH_SERVER)
 {
-    (void)state;
     open_nemesis("script-flush,flushall", NULL, 5);
     drive(8);
     for (int i = 0; i < 8; i += 2) {
@@ -54,18 +51,16 @@ static void each_fault_comes_before_any_is_repeated(void **state)
 }
 
 /* A fence would fall otherwise, and dlock cannot prevent that. */
-static void no_clock_is_set_back_just_after_a_loss(void **state)
+TEST(no_clock_is_set_back_just_after_a_loss, WITH_SERVER)
 {
-    (void)state;
     const struct fault_note loss = {.to = now_us() + 200000, .fault = FAULT_FLUSHALL};
     open_nemesis("clock-back", NULL, 1);
     fault_tape_append(&world.tape, &loss);
     assert_true(drive(2)->from > loss.to);
 }
 
-static void an_exposed_holder_is_stopped_first(void **state)
+TEST(an_exposed_holder_is_stopped_first, WITH_SERVER)
 {
-    (void)state;
     for (int process = 0; process < PLACES; process++) {
         start_child(process, HOLDING, false);
     }
@@ -90,18 +85,16 @@ static const char *drive_into_trouble(void)
     return nemesis_trouble(world.nemesis);
 }
 
-static void a_server_that_refuses_is_trouble(void **state)
+TEST(a_server_that_refuses_is_trouble, WITH_SERVER)
 {
-    (void)state;
     expect("ACL SETUSER default -flushall", "OK");
     open_nemesis("flushall", NULL, 1);
     assert_non_null(strstr(drive_into_trouble(), "flushall: the server refuses: NOPERM"));
     assert_int_equal(notes_taken(), 0);
 }
 
-static void a_server_that_ends_is_trouble(void **state)
+TEST(a_server_that_ends_is_trouble, WITH_SERVER)
 {
-    (void)state;
     start_child(1, HOLDING, false);
     open_nemesis("stop-holder", NULL, 1);
     kill(world.server.pid, SIGKILL);
@@ -122,17 +115,15 @@ static pid_t other_child(void)
     return (pid_t)pid;
 }
 
-static void a_proxy_that_ends_is_trouble(void **state)
+TEST(a_proxy_that_ends_is_trouble, WITH_SERVER)
 {
-    (void)state;
     open_nemesis("proxy-cut", NULL, 1);
     kill(other_child(), SIGKILL);
     assert_non_null(strstr(drive_into_trouble(), "the proxy ended by itself, by signal 9"));
 }
 
-static void without_faults_nothing_happens(void **state)
+TEST(without_faults_nothing_happens, WITH_SERVER)
 {
-    (void)state;
     one_of_each();
     open_nemesis("none", NULL, 1);
     for (int i = 0; i < 1000; i++) {

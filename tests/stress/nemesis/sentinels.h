@@ -77,7 +77,7 @@ static void strike_fleet(struct fleet *fleet, const char *name, int fault)
     }
 }
 
-static void a_stall_is_explained_by_the_state_of_the_fleet(void **state)
+TEST(a_stall_is_explained_by_the_state_of_the_fleet, WITH_SERVER)
 {
     const int64_t second = 1000000;
     struct fleet *fleet = &world.fleet;
@@ -85,7 +85,6 @@ static void a_stall_is_explained_by_the_state_of_the_fleet(void **state)
     const struct nemesis_options options = {.fleet = fleet, .work = &work, .processes = 1};
     struct stall stall = {0};
     char said[64];
-    (void)state;
     assert_non_null(work.witness);
     open_fleet(fleet);
     assert_true(member_ask(fleet, &fleet->members[0], said, sizeof said, "REPLICAOF 127.0.0.1 %d",
@@ -119,12 +118,11 @@ static void ping_twice(redisContext *link)
     redisFree(link);
 }
 
-static void only_the_far_sentinel_is_delayed_and_timed(void **state)
+TEST(only_the_far_sentinel_is_delayed_and_timed, WITH_PROXY)
 {
     enum { FROZEN_US = 200000 };
     const struct member *far = &world.fleet.members[FLEET_SERVERS];
     const struct member *near = far + 1;
-    (void)state;
     open_fleet(&world.fleet);
     proxy_set_far(&proxy, far->port);
 
@@ -143,10 +141,9 @@ static void only_the_far_sentinel_is_delayed_and_timed(void **state)
     assert_true(proxy_far_wait_us(&proxy) >= FROZEN_US);
 }
 
-static void a_fleet_is_struck_and_recovers(void **state)
+TEST(a_fleet_is_struck_and_recovers, WITH_SERVER)
 {
     struct fleet *fleet = &world.fleet;
-    (void)state;
     open_fleet(fleet);
     strike_fleet(fleet, "failover", FAULT_FAILOVER);
     strike_fleet(fleet, "kill-master", FAULT_KILL_MASTER);

@@ -16,9 +16,8 @@ static bool server_stands(void *argument)
     return state_of(world.server.pid) == 'T';
 }
 
-static void the_server_is_stopped_and_goes_on(void **state)
+TEST(the_server_is_stopped_and_goes_on, WITH_SERVER)
 {
-    (void)state;
     open_nemesis("stop-server", NULL, 1);
     for (int i = 0; i < 2; i++) {
         drive_until(server_stands, NULL);
@@ -44,9 +43,8 @@ static bool server_is_down(void *argument)
     return world.server.pid == 0;
 }
 
-static void a_restart_keeps_the_data_and_a_loss_does_not(void **state)
+TEST(a_restart_keeps_the_data_and_a_loss_does_not, WITH_SERVER)
 {
-    (void)state;
     open_nemesis("restart-server", NULL, 1);
     for (int i = 0; i < 3; i++) {
         char run[32];
@@ -100,9 +98,8 @@ static void count_on_the_server(void)
     atomic_store(&world.shared->places[0].pid, pid);
 }
 
-static void a_restart_loses_nothing_that_was_acknowledged(void **state)
+TEST(a_restart_loses_nothing_that_was_acknowledged, WITH_SERVER)
 {
-    (void)state;
     count_on_the_server();
     open_nemesis("restart-server", NULL, 7);
     for (uint32_t i = 1; i <= 6; i++) {
@@ -130,13 +127,12 @@ static bool both_have_ended(void *argument)
     return has_ended(links[0]) && has_ended(links[1]);
 }
 
-static void clients_are_killed_but_only_our_own(void **state)
+TEST(clients_are_killed_but_only_our_own, WITH_SERVER)
 {
     static const char *const names[] = {"nemesis-test", "nemesis-test", "nemesis-test-2",
                                         "a-nemesis-test"};
     redisContext *links[4];
     char text[64];
-    (void)state;
     for (int i = 0; i < 4; i++) {
         char command[64];
         links[i] = join(world.server.url);
@@ -160,9 +156,8 @@ static void clients_are_killed_but_only_our_own(void **state)
     }
 }
 
-static void scripts_are_flushed_and_keys_stay(void **state)
+TEST(scripts_are_flushed_and_keys_stay, WITH_SERVER)
 {
-    (void)state;
     expect("SET key value", "OK");
     expect("EVAL redis.call('PING') 0", "(nil)");
     open_nemesis("script-flush", NULL, 1);
@@ -176,9 +171,8 @@ static void scripts_are_flushed_and_keys_stay(void **state)
     expect("GET key", "value");
 }
 
-static void all_keys_are_flushed(void **state)
+TEST(all_keys_are_flushed, WITH_SERVER)
 {
-    (void)state;
     expect("SET key value", "OK");
     open_nemesis("flushall", NULL, 1);
     assert_int_equal(drive(1)->fault, FAULT_FLUSHALL);
@@ -186,11 +180,10 @@ static void all_keys_are_flushed(void **state)
     expect("DBSIZE", "0");
 }
 
-static void clients_are_paused_and_go_on(void **state)
+TEST(clients_are_paused_and_go_on, WITH_SERVER)
 {
     char text[64];
     bool held_up = false;
-    (void)state;
     open_nemesis("client-pause", NULL, 1);
     redisContext *link = join(world.server.url);
     for (uint32_t count = 1; count <= 4; count++) {

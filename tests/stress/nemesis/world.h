@@ -7,7 +7,7 @@
 #include "stress/shared/servers/link.h"
 #include "stress/shared/workers/witness.h"
 #include "tests/harness/servers/servers.h"
-#include "tests/harness/choice.h"
+#include "tests/harness/test.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -91,6 +91,8 @@ static int teardown(void **state)
     munmap(world.shared, sizeof *world.shared);
     return waitpid(-1, NULL, WNOHANG) == -1 && errno == ECHILD ? 0 : -1;   /* no child is left */
 }
+
+#define WITH_SERVER setup, teardown
 
 /* A process that is there and beats, or flits in and out. */
 static void start_child(int process, int where, bool flits)

@@ -49,10 +49,9 @@ static const struct {
     {"name", {.client_name = "a b", .alloc = some_alloc, .free = some_free}},
 };
 
-static void a_bad_config_is_an_argument_and_nothing_is_allocated(void **state)
+TEST(a_bad_config_is_an_argument_and_nothing_is_allocated)
 {
     size_t i;
-    (void)state;
     memset(&earth, 0, sizeof earth);
     memset(long_secret, 'p', sizeof long_secret - 1);
     memset(long_name, 'n', sizeof long_name - 1);
@@ -73,12 +72,11 @@ static void a_bad_config_is_an_argument_and_nothing_is_allocated(void **state)
     }
 }
 
-static void a_config_at_its_limits_is_taken_as_it_is(void **state)
+TEST(a_config_at_its_limits_is_taken_as_it_is)
 {
     dlock_config config = {.connect_timeout_ms = INT32_MAX, .command_timeout_ms = INT32_MAX};
     dlock_factory *factory;
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     memset(long_secret, 0, sizeof long_secret);
     memset(long_name, 0, sizeof long_name);
     memset(long_secret, 'p', DLOCKI_SECRET_MAX);
@@ -107,22 +105,20 @@ static void a_config_at_its_limits_is_taken_as_it_is(void **state)
     close_world(factory);
 }
 
-static void the_symbol_for_other_languages_opens_a_factory(void **state)
+TEST(the_symbol_for_other_languages_opens_a_factory)
 {
     const dlock_config config = {.command_timeout_ms = 7};
     dlock_error error;
     dlock_factory *factory = dlocki_plain(URL, &config, &error);
-    (void)state;
     assert_int_equal(error.code, DLOCK_OK);
     assert_int_equal(factory->command_timeout_ms, 7);
     dlock_close(factory);
 }
 
-static void a_header_that_was_compiled_otherwise_is_noticed(void **state)
+TEST(a_header_that_was_compiled_otherwise_is_noticed)
 {
     dlock_error error;
     dlock_factory *factory;
-    (void)state;
     assert_null(
         dlocki_open(URL, NULL, &error, sizeof(dlock_lock) + DLOCK_KEY_MAX + 8, DLOCK_VERSION));
     assert_int_equal(error.code, DLOCK_ARGUMENT);
@@ -138,12 +134,11 @@ static void a_header_that_was_compiled_otherwise_is_noticed(void **state)
     dlock_close(factory);
 }
 
-static void an_older_header_of_the_same_soname_is_accepted(void **state)
+TEST(an_older_header_of_the_same_soname_is_accepted)
 {
     const size_t size = sizeof(dlock_lock) + DLOCK_KEY_MAX;
     const int later = 121314;
     dlock_error error;
-    (void)state;
 
     assert_true(dlocki_header_check(700, later, size, &error));
     assert_true(dlocki_header_check(later - 1, later, size, &error));

@@ -34,14 +34,13 @@ static void note_event(const dlock_event *event, void *user)
     }
 }
 
-static void every_transition_is_told_once_and_to_the_configs_user(void **state)
+TEST(every_transition_is_told_once_and_to_the_configs_user)
 {
     diary diary = {.wrong = NULL};
     dlock_config config = {.on_event = note_event, .user = &diary};
     dlock_factory *factory = open_in_world(URL, &config);
     dlock_options options = {.expiry_ms = 9000, .auto_renew = true};
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_string_equal(diary.text, "");
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_string_equal(diary.text, "CA");
@@ -70,7 +69,7 @@ static void every_transition_is_told_once_and_to_the_configs_user(void **state)
     }
 }
 
-static void what_was_counted_can_be_asked_for(void **state)
+TEST(what_was_counted_can_be_asked_for)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_options options = {.wait_ms = DLOCK_FOREVER};
@@ -78,7 +77,6 @@ static void what_was_counted_can_be_asked_for(void **state)
     dlock_lock waits = DLOCK_INIT;
     struct told told = {.count = 0};
     dlock_stats stats;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     earth.granted_after = INT_MAX;
     assert_yes(dlock_acquire_start(factory, &waits, "other", &options, tell, &told), &waits);

@@ -4,13 +4,12 @@ static const int64_t bad_expiries[] = {
     1, 2, -1, -30000, INT64_MIN, INT64_MAX, DLOCK_EXPIRY_MAX_MS + 1, INT64_C(1) << 62,
 };
 
-static void a_bad_expiry_of_extend_is_an_argument_and_the_lock_stays(void **state)
+TEST(a_bad_expiry_of_extend_is_an_argument_and_the_lock_stays)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     int before;
     size_t i;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     before = earth.network;
     for (i = 0; i < COUNT(bad_expiries); i++) {
@@ -27,12 +26,11 @@ static void a_bad_expiry_of_extend_is_an_argument_and_the_lock_stays(void **stat
     close_world(factory);
 }
 
-static void an_extend_by_zero_is_by_the_expiry_as_acquired(void **state)
+TEST(an_extend_by_zero_is_by_the_expiry_as_acquired)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_options options = {.expiry_ms = 5000};
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", &options), &lock);
     assert_int_equal(dlock_remaining_ms(&lock), 4948);
     earth.now += 1000;

@@ -1,12 +1,11 @@
 /* The option fail_open, when the server is unreachable. */
 
-static void fail_open_counts_as_acquired_and_says_so(void **state)
+TEST(fail_open_counts_as_acquired_and_says_so)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_options options = {.fail_open = true};
     dlock_lock lock = DLOCK_INIT;
     int before;
-    (void)state;
     earth.unreachable = true;
     assert_yes(dlock_acquire(factory, &lock, "key", &options), &lock);
     assert_true(dlock_is_degraded(&lock));

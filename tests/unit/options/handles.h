@@ -2,14 +2,13 @@
 
 /* -------------------------------------------------------------------------------------- handles */
 
-static void a_held_handle_cannot_be_acquired_again(void **state)
+TEST(a_held_handle_cannot_be_acquired_again)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_factory *other = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     char owner[64];
     int before;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_true(snprintf(owner, sizeof owner, "%s", dlock_owner(&lock)) == DLOCKI_OWNER_LENGTH);
     before = earth.network;
@@ -35,13 +34,12 @@ static void a_held_handle_cannot_be_acquired_again(void **state)
     dlock_close(factory);
 }
 
-static void verbs_on_an_unused_handle_are_an_argument_and_nothing_is_sent(void **state)
+TEST(verbs_on_an_unused_handle_are_an_argument_and_nothing_is_sent)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_options options = {.expiry_ms = 2};
     int round;
-    (void)state;
     for (round = 0; round < 2; round++) {
         assert_no(dlock_release(&lock), &lock, DLOCK_ARGUMENT);
         assert_no(dlock_extend(&lock, 0), &lock, DLOCK_ARGUMENT);
@@ -59,12 +57,11 @@ static void verbs_on_an_unused_handle_are_an_argument_and_nothing_is_sent(void *
     close_world(factory);
 }
 
-static void a_second_release_is_lost_and_nothing_is_sent(void **state)
+TEST(a_second_release_is_lost_and_nothing_is_sent)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     int before;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_yes(dlock_release(&lock), &lock);
     check_holds_nothing(&lock);
@@ -80,12 +77,11 @@ static void a_second_release_is_lost_and_nothing_is_sent(void **state)
     assert_null(memmem(&lock, sizeof lock, "dl1-", 4));
 }
 
-static void a_forgotten_lock_is_not_given_back(void **state)
+TEST(a_forgotten_lock_is_not_given_back)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     int before;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     before = earth.network;
     dlock_forget(&lock);
@@ -98,13 +94,12 @@ static void a_forgotten_lock_is_not_given_back(void **state)
 }
 
 /* From the start until `done`; inside of it no more. */
-static void a_handle_is_pending_until_its_callback(void **state)
+TEST(a_handle_is_pending_until_its_callback)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     struct told told = {.count = 0};
     dlock_lock *held = &lock;
-    (void)state;
     assert_false(dlock_is_pending(held));
     assert_yes(dlock_acquire_start(factory, held, "key", NULL, tell, &told), held);
     assert_true(dlock_is_pending(held));
@@ -137,11 +132,10 @@ static void a_handle_is_pending_until_its_callback(void **state)
 }
 
 /* The handle is free at once, and the factory sees to the rest. */
-static void a_release_that_nobody_waits_for_frees_the_handle(void **state)
+TEST(a_release_that_nobody_waits_for_frees_the_handle)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_true(dlock_release_start(&lock, NULL, NULL));
     assert_code(&lock, DLOCK_OK);
@@ -156,14 +150,13 @@ static void a_release_that_nobody_waits_for_frees_the_handle(void **state)
 }
 
 /* Whatever is under way when the factory is closed is told so, once. */
-static void close_tells_every_pending_call(void **state)
+TEST(close_tells_every_pending_call)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_options options = {.wait_ms = DLOCK_FOREVER};
     dlock_lock locks[3] = {DLOCK_INIT, DLOCK_INIT, DLOCK_INIT};
     struct told told[3] = {{.count = 0}, {.count = 0}, {.count = 0}};
     int i;
-    (void)state;
     earth.granted_after = INT_MAX;
     for (i = 0; i < 3; i++) {
         assert_yes(dlock_acquire_start(factory, &locks[i], "key", &options, tell, &told[i]),
@@ -183,13 +176,12 @@ static void close_tells_every_pending_call(void **state)
     assert_int_equal(earth.tickets_back, 3);
 }
 
-static void a_copied_handle_names_the_same_lock(void **state)
+TEST(a_copied_handle_names_the_same_lock)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_lock copy;
     int before;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     copy = lock;
     assert_int_equal(dlock_remaining_ms(&copy), 29698);
@@ -206,11 +198,10 @@ static void a_copied_handle_names_the_same_lock(void **state)
     close_world(factory);
 }
 
-static void a_scope_gives_back_what_is_held_and_only_that(void **state)
+TEST(a_scope_gives_back_what_is_held_and_only_that)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     int before;
-    (void)state;
     {
         DLOCK_SCOPED(lock);
         assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
@@ -230,13 +221,12 @@ static void a_scope_gives_back_what_is_held_and_only_that(void **state)
     close_world(factory);
 }
 
-static void close_gives_back_what_is_held_and_the_handles_are_unused(void **state)
+TEST(close_gives_back_what_is_held_and_the_handles_are_unused)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock locks[3] = {DLOCK_INIT, DLOCK_INIT, DLOCK_INIT};
     int before;
     int i;
-    (void)state;
     for (i = 0; i < 3; i++) {
         char key[2] = {(char)('a' + i), 0};
         assert_yes(dlock_acquire(factory, &locks[i], key, NULL), &locks[i]);
@@ -280,11 +270,10 @@ static void meddle(world *in)
     assert_memory_equal(record_of(pending)->_key, "key", 3);
 }
 
-static void a_handle_with_a_call_under_way_takes_no_other(void **state)
+TEST(a_handle_with_a_call_under_way_takes_no_other)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     pending = &lock;
     pending_in = factory;
     meddled = 0;
@@ -307,12 +296,11 @@ static void cancel_now(world *in)
     }
 }
 
-static void a_cancelled_acquire_ends_and_the_next_one_does_not(void **state)
+TEST(a_cancelled_acquire_ends_and_the_next_one_does_not)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_options options = {.wait_ms = DLOCK_FOREVER};
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     pending = &lock;
     earth.during_wait = cancel_now;
     earth.granted_after = INT_MAX;
@@ -329,7 +317,7 @@ static void a_cancelled_acquire_ends_and_the_next_one_does_not(void **state)
 
 /* --------------------------------------------------------------------------------- after a fork */
 
-static void a_child_may_not_use_its_parents_factory(void **state)
+TEST(a_child_may_not_use_its_parents_factory)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
@@ -337,7 +325,6 @@ static void a_child_may_not_use_its_parents_factory(void **state)
     dlock_error error;
     dlock_stats stats;
     int before;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     before = earth.network;
     earth.pid++;

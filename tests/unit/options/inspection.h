@@ -1,12 +1,11 @@
 /* Inspecting and breaking a lock. */
 
-static void an_inspection_tells_what_stands_there(void **state)
+TEST(an_inspection_tells_what_stands_there)
 {
     static const char owner[] = "dl1-0123456789abcdef0123456789abcdef";
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_error error;
     dlock_info info;
-    (void)state;
     memset(&info, 0x55, sizeof info);
     memset(&error, 0x55, sizeof error);
     assert_false(dlock_inspect(factory, "key", 0, &info, &error));   /* it is free */
@@ -38,11 +37,10 @@ static void an_inspection_tells_what_stands_there(void **state)
     close_world(factory);
 }
 
-static void a_break_says_whether_there_was_something_to_take(void **state)
+TEST(a_break_says_whether_there_was_something_to_take)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_error error;
-    (void)state;
     assert_false(dlock_break(factory, "key", 0, &error));
     assert_int_equal(error.code, DLOCK_OK);
     earth.break_says = ":1\r\n";

@@ -38,7 +38,7 @@ static void purse_free(void *memory, void *user)
 }
 
 /* Every way out of dlock_open gives back what was taken. */
-static void the_configs_alloc_and_free_are_used_and_balanced(void **state)
+TEST(the_configs_alloc_and_free_are_used_and_balanced)
 {
     static const struct {
         const char *url;
@@ -58,7 +58,6 @@ static void the_configs_alloc_and_free_are_used_and_balanced(void **state)
         {URL, false, false, 1, DLOCK_MEMORY, ENOMEM},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(ways); i++) {
         purse ours = {.refuse = ways[i].refuse};
         dlock_config config = {.alloc = purse_alloc, .free = purse_free, .user = &ours};
@@ -108,12 +107,11 @@ static void piece_free(void *memory, void *user)
     free(memory);
 }
 
-static void sentinels_and_replicas_take_three_pieces_of_memory(void **state)
+TEST(sentinels_and_replicas_take_three_pieces_of_memory)
 {
     struct pieces pieces;
     dlock_config config = {
         .replicas = 1, .alloc = piece_alloc, .free = piece_free, .user = &pieces};
-    (void)state;
     memset(&earth, 0, sizeof earth);
     for (int refused = 0; refused <= 4; refused++) {
         dlock_factory *factory;
@@ -129,11 +127,10 @@ static void sentinels_and_replicas_take_three_pieces_of_memory(void **state)
     }
 }
 
-static void who_has_a_password_for_sentinels_needs_a_url_with_some(void **state)
+TEST(who_has_a_password_for_sentinels_needs_a_url_with_some)
 {
     static const dlock_config configs[] = {{.sentinel_username = "me"},
                                            {.sentinel_password = "pw"}};
-    (void)state;
     memset(&earth, 0, sizeof earth);
     for (size_t i = 0; i < COUNT(configs); i++) {
         dlock_error error;
@@ -143,7 +140,7 @@ static void who_has_a_password_for_sentinels_needs_a_url_with_some(void **state)
     }
 }
 
-static void nothing_is_allocated_between_the_first_connection_and_close(void **state)
+TEST(nothing_is_allocated_between_the_first_connection_and_close)
 {
     purse ours = {.taken = 0};
     dlock_config config = {.alloc = purse_alloc, .free = purse_free, .user = &ours};
@@ -151,7 +148,6 @@ static void nothing_is_allocated_between_the_first_connection_and_close(void **s
     dlock_lock lock = DLOCK_INIT;
     unsigned before;
     int i;
-    (void)state;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_yes(dlock_release(&lock), &lock);
     before = allocations;
@@ -170,7 +166,7 @@ static void nothing_is_allocated_between_the_first_connection_and_close(void **s
 }
 
 /* Neither the factory's memory nor what hiredis gives back holds a password or an owner. */
-static void a_secret_is_wiped_before_memory_is_given_back(void **state)
+TEST(a_secret_is_wiped_before_memory_is_given_back)
 {
     static const char *const says[] = {
         "+OK\r\n",
@@ -179,7 +175,6 @@ static void a_secret_is_wiped_before_memory_is_given_back(void **state)
     };
     static char longer[2000];
     size_t i;
-    (void)state;
     memset(longer, 'x', sizeof longer - 3);
     memcpy(longer, "-ERR " MARKER " " MARKER, 18);
     memcpy(longer + 900, MARKER, 6);

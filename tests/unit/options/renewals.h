@@ -29,14 +29,13 @@ static void acquire_in_loop(dlock_factory *factory, dlock_lock *lock, const dloc
     assert_true(dlock_is_acquired(lock));
 }
 
-static void auto_renew_renews_until_it_is_given_back(void **state)
+TEST(auto_renew_renews_until_it_is_given_back)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_options options = {.expiry_ms = 9000, .auto_renew = true};
     dlock_lock lock = DLOCK_INIT;
     int began_with = threads();
     int before;
-    (void)state;
     acquire_in_loop(factory, &lock, &options);
     assert_int_equal(earth.now, 1000000);
     TURN_UNTIL(factory, earth.extends >= 100)
@@ -54,13 +53,12 @@ static void auto_renew_renews_until_it_is_given_back(void **state)
     assert_int_equal(threads(), began_with);   /* a start needs none of its own */
 }
 
-static void without_auto_renew_nothing_is_renewed_and_max_hold_ms_means_nothing(void **state)
+TEST(without_auto_renew_nothing_is_renewed_and_max_hold_ms_means_nothing)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     loss loss = {.count = 0};
     dlock_options options = {.max_hold_ms = 1, .on_lost = note_loss, .user = &loss};
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     acquire_in_loop(factory, &lock, &options);
     assert_int_equal(dlock_remaining_ms(&lock), 29698);
     TURN_UNTIL(factory, loss.count >= 1)   /* it is told all the same when its time has come */
@@ -71,11 +69,10 @@ static void without_auto_renew_nothing_is_renewed_and_max_hold_ms_means_nothing(
     assert_int_equal(loss.count, 1);
 }
 
-static void max_hold_ms_ends_the_renewals_and_the_loss_is_told_once(void **state)
+TEST(max_hold_ms_ends_the_renewals_and_the_loss_is_told_once)
 {
     static const int64_t holds[] = {1, 9000, 20000, 100000};
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(holds); i++) {
         dlock_factory *factory = open_in_world(URL, NULL);
         loss loss = {.count = 0};
@@ -103,14 +100,13 @@ static void max_hold_ms_ends_the_renewals_and_the_loss_is_told_once(void **state
     }
 }
 
-static void a_loss_is_told_once_when_a_renewal_finds_out(void **state)
+TEST(a_loss_is_told_once_when_a_renewal_finds_out)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     loss loss = {.count = 0};
     dlock_options options = {
         .expiry_ms = 9000, .auto_renew = true, .on_lost = note_loss, .user = &loss};
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     acquire_in_loop(factory, &lock, &options);
     earth.extend_says = ":0\r\n";
     TURN_UNTIL(factory, loss.count >= 1)

@@ -35,12 +35,11 @@ static const struct {
     {"expiry_ms", {.expiry_ms = 2, .no_fence = true}},
 };
 
-static void a_bad_option_is_an_argument_and_nothing_is_sent(void **state)
+TEST(a_bad_option_is_an_argument_and_nothing_is_sent)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     int before = threads();
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(bad_options); i++) {
         dlock_lock lock = DLOCK_INIT;
         if (dlock_acquire(factory, &lock, "key", &bad_options[i].options)) {
@@ -56,13 +55,12 @@ static void a_bad_option_is_an_argument_and_nothing_is_sent(void **state)
     assert_int_equal(threads(), before);   /* not even one for renewals */
 }
 
-static void a_refused_start_is_not_told_to_done(void **state)
+TEST(a_refused_start_is_not_told_to_done)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     struct told told = {.count = 0};
     dlock_lock lock = DLOCK_INIT;
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(bad_options); i++) {
         assert_no(dlock_acquire_start(factory, &lock, "key", &bad_options[i].options, tell, &told),
                   &lock, DLOCK_ARGUMENT);
@@ -124,13 +122,12 @@ static void check_no_look(dlock_factory *factory, const char *key, size_t length
     assert_int_equal(earth.network, 0);
 }
 
-static void a_bad_key_is_an_argument_and_nothing_is_sent(void **state)
+TEST(a_bad_key_is_an_argument_and_nothing_is_sent)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     char longer[DLOCK_KEY_MAX + 2];
     dlock_lock lock = DLOCK_INIT;
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(bad_keys); i++) {
         dlock_options options = {.key_length = bad_keys[i].length};
         assert_no(dlock_acquire(factory, &lock, bad_keys[i].key, &options), &lock, DLOCK_ARGUMENT);
@@ -149,14 +146,13 @@ static void a_bad_key_is_an_argument_and_nothing_is_sent(void **state)
 }
 
 /* A key of a given length has no end to look for; one without is not searched beyond the limit. */
-static void a_key_is_read_up_to_its_length_only(void **state)
+TEST(a_key_is_read_up_to_its_length_only)
 {
     char *room =
         (char *)mmap(NULL, 8192, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     char *end = room + 4096;
     dlock_factory *factory = open_in_world(URL, NULL);
     size_t length;
-    (void)state;
     assert_true(room != MAP_FAILED);
     assert_int_equal(mprotect(end, 4096, PROT_NONE), 0);
     memset(room, 'k', 4096);
@@ -183,14 +179,13 @@ static void a_key_is_read_up_to_its_length_only(void **state)
     assert_int_equal(munmap(room, 8192), 0);
 }
 
-static void a_key_may_hold_any_bytes_and_is_copied(void **state)
+TEST(a_key_may_hold_any_bytes_and_is_copied)
 {
     static const char text[] = "\0 %s\r\n\xff{}\"'";
     char key[sizeof text];
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_options options = {.key_length = sizeof text - 1};
-    (void)state;
     memcpy(key, text, sizeof text);
     assert_yes(dlock_acquire(factory, &lock, key, &options), &lock);
     memset(key, 'x', sizeof key);
@@ -233,12 +228,11 @@ static const struct {
     {{.max_hold_ms = INT64_MAX}, 30000, 29698},
 };
 
-static void a_value_at_its_limit_is_taken_as_it_is(void **state)
+TEST(a_value_at_its_limit_is_taken_as_it_is)
 {
     static const int64_t clocks[] = {0, 1000000, INT64_C(1) << 62};
     dlock_factory *factory = open_in_world(URL, NULL);
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(good_options) * COUNT(clocks); i++) {
         const dlock_options *options = &good_options[i % COUNT(good_options)].options;
         dlock_lock lock = DLOCK_INIT;
@@ -278,12 +272,11 @@ static const dlock_options patient[] = {
     {.wait_ms = DLOCK_FOREVER, .no_fence = true},
 };
 
-static void the_longest_wait_is_not_the_shortest(void **state)
+TEST(the_longest_wait_is_not_the_shortest)
 {
     static const int64_t clocks[] = {0, INT64_C(1) << 62, INT64_MAX - (INT64_C(1) << 40)};
     dlock_factory *factory = open_in_world(URL, NULL);
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(patient) * COUNT(clocks); i++) {
         dlock_options options = patient[i % COUNT(patient)];
         int64_t began = clocks[i / COUNT(patient)];
@@ -309,10 +302,9 @@ static void the_longest_wait_is_not_the_shortest(void **state)
 
 /* In line the second ask follows the first at once, and is no attempt: it writes the ticket. Whose
  * attempts are not counted only looks now and then after it, however slow a pace he has set. */
-static void who_stands_in_line_rests_unless_his_attempts_are_counted(void **state)
+TEST(who_stands_in_line_rests_unless_his_attempts_are_counted)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(patient); i++) {
         dlock_factory *factory = open_in_world(URL, NULL);
         const dlock_options *options = &patient[i];
@@ -332,12 +324,11 @@ static void who_stands_in_line_rests_unless_his_attempts_are_counted(void **stat
     }
 }
 
-static void a_wait_ends_when_it_must_whatever_the_clock_says(void **state)
+TEST(a_wait_ends_when_it_must_whatever_the_clock_says)
 {
     static const int64_t clocks[] = {0, 1000000, INT64_C(1) << 62, INT64_MAX - 1001};
     dlock_options options = {.wait_ms = 1000, .retry_delay_ms = 300};
     size_t i;
-    (void)state;
     for (i = 0; i < 2 * COUNT(clocks); i++) {
         dlock_factory *factory = open_in_world(URL, NULL);
         dlock_lock lock = DLOCK_INIT;
@@ -354,7 +345,7 @@ static void a_wait_ends_when_it_must_whatever_the_clock_says(void **state)
     }
 }
 
-static void near_the_end_of_time_nothing_can_be_promised(void **state)
+TEST(near_the_end_of_time_nothing_can_be_promised)
 {
     static const int64_t clocks[] = {INT64_MAX - 1, INT64_MAX - 300};
     static const dlock_options options[] = {
@@ -364,7 +355,6 @@ static void near_the_end_of_time_nothing_can_be_promised(void **state)
         {.fail_open = true},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(clocks) * COUNT(options); i++) {
         dlock_factory *factory = open_in_world(URL, NULL);
         dlock_lock lock = DLOCK_INIT;
@@ -378,7 +368,7 @@ static void near_the_end_of_time_nothing_can_be_promised(void **state)
 
 /* A system that forbids its clocks says "never" for every instant. Calls end all the same, and
  * what was ours is not any more. */
-static void without_a_clock_calls_end_and_nothing_is_ours(void **state)
+TEST(without_a_clock_calls_end_and_nothing_is_ours)
 {
     static const dlock_options options[] = {
         {.expiry_ms = 0},
@@ -389,7 +379,6 @@ static void without_a_clock_calls_end_and_nothing_is_ours(void **state)
         {.retry_count = 3},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < 2 * COUNT(options); i++) {
         dlock_factory *factory = open_in_world(URL, NULL);
         dlock_lock lock = DLOCK_INIT;

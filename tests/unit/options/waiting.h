@@ -1,11 +1,10 @@
 /* Options that decide whether a client queues, and how often it retries. */
 
-static void no_queue_polls_and_never_subscribes(void **state)
+TEST(no_queue_polls_and_never_subscribes)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_options options = {.wait_ms = DLOCK_FOREVER, .retry_delay_ms = 300, .no_queue = true};
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     earth.granted_after = 5;
     assert_yes(dlock_acquire(factory, &lock, "key", &options), &lock);
     assert_int_equal(earth.asks, 6);
@@ -20,14 +19,13 @@ static void no_queue_polls_and_never_subscribes(void **state)
 
 /* Neither does who asks once: there is nothing to wait for. Nor does he line up where others of his
  * factory do. */
-static void one_attempt_never_subscribes(void **state)
+TEST(one_attempt_never_subscribes)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     dlock_options options = {.wait_ms = DLOCK_FOREVER};
     dlock_lock lock = DLOCK_INIT;
     dlock_lock waits = DLOCK_INIT;
     struct told told = {.count = 0};
-    (void)state;
     earth.granted_after = INT_MAX;
     assert_no(dlock_acquire(factory, &lock, "key", NULL), &lock, DLOCK_BUSY);
     assert_int_equal(earth.asks, 1);
@@ -44,10 +42,9 @@ static void one_attempt_never_subscribes(void **state)
 }
 
 /* Retries are counted as they were asked for, whether they stand in line or not. */
-static void retries_are_as_many_as_were_asked_for(void **state)
+TEST(retries_are_as_many_as_were_asked_for)
 {
     int32_t count;
-    (void)state;
     for (count = 1; count <= 5; count++) {
         int no_queue;
         for (no_queue = 0; no_queue < 2; no_queue++) {

@@ -3,7 +3,7 @@
 /* More than a signed 32-bit number holds, if time_t has room for it. */
 #define MANY_SECONDS (sizeof(time_t) > 4 ? INT64_C(4000000000) : INT32_MAX)
 
-static void the_clock_counts_suspend_and_is_not_the_walls(void **state)
+TEST(the_clock_counts_suspend_and_is_not_the_walls)
 {
     static const struct {
         int fails;
@@ -21,7 +21,6 @@ static void the_clock_counts_suspend_and_is_not_the_walls(void **state)
         {2, 12, 345678901, 2, DLOCKI_NEVER},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(clocks); i++) {
         int64_t now;
         memset(&fake_time, 0, sizeof fake_time);
@@ -40,13 +39,12 @@ static void the_clock_counts_suspend_and_is_not_the_walls(void **state)
     }
 }
 
-static void the_clock_never_goes_back(void **state)
+TEST(the_clock_never_goes_back)
 {
     struct timespec wall;
     int64_t before = dlocki_now(NULL);
     int64_t began = before;
     int i;
-    (void)state;
     for (i = 0; i < 100000; i++) {
         int64_t now = dlocki_now(NULL);
         assert_true(now >= before);
@@ -61,7 +59,7 @@ static void the_clock_never_goes_back(void **state)
 
 /* ----------------------------------------------------------------------------------- arithmetic */
 
-static void sums_of_instants_saturate(void **state)
+TEST(sums_of_instants_saturate)
 {
     static const struct {
         int64_t a;
@@ -95,7 +93,6 @@ static void sums_of_instants_saturate(void **state)
         {INT64_C(1) << 62, (INT64_C(1) << 62) - 2, INT64_MAX - 1},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(sums); i++) {
         assert_true(dlocki_plus(sums[i].a, sums[i].b) == sums[i].sum);
         if (sums[i].a >= 0 && sums[i].b >= 0) {
@@ -110,7 +107,7 @@ static void sums_of_instants_saturate(void **state)
     assert_true(dlocki_most(-1, 0) == 0);
 }
 
-static void the_drift_is_one_percent_and_two_milliseconds(void **state)
+TEST(the_drift_is_one_percent_and_two_milliseconds)
 {
     static const int64_t drifts[][2] = {
         {0, 2},   {1, 2},   {99, 2},      {100, 3},
@@ -118,7 +115,6 @@ static void the_drift_is_one_percent_and_two_milliseconds(void **state)
     };
     size_t i;
     int64_t expiry;
-    (void)state;
     for (i = 0; i < COUNT(drifts); i++) {
         assert_int_equal(dlocki_drift_ms(drifts[i][0]), drifts[i][1]);
     }

@@ -55,9 +55,8 @@ static int make_with_each_set_closed(void *unused)
     return 0;
 }
 
-static void no_descriptor_is_0_1_or_2_even_for_an_instant(void **state)
+TEST(no_descriptor_is_0_1_or_2_even_for_an_instant)
 {
-    (void)state;
     bare.made_low = 0;
     assert_int_equal(child_wait(child_start(make_with_each_set_closed, NULL)), 0);
 }
@@ -92,9 +91,8 @@ static int make_with_room_for_one(void *unused)
     return closed_standard() != 7;
 }
 
-static void a_descriptor_is_moved_if_the_low_numbers_cannot_be_occupied(void **state)
+TEST(a_descriptor_is_moved_if_the_low_numbers_cannot_be_occupied)
 {
-    (void)state;
     bare.plug = late_plug;
     int late = child_wait(child_start(make_with_each_set_closed, NULL));
     bare.plug = refused_plug;
@@ -124,9 +122,8 @@ static int look_up_without_standard_descriptors(void *unused)
     return closed_standard() != 1;
 }
 
-static void a_lookup_finds_no_low_number_free_and_keeps_a_reopened_output(void **state)
+TEST(a_lookup_finds_no_low_number_free_and_keeps_a_reopened_output)
 {
-    (void)state;
     assert_int_equal(child_wait(child_start(look_up_without_standard_descriptors, NULL)), 0);
 }
 
@@ -169,7 +166,7 @@ static int print_while_threads_make_sockets(void *unused)
     return closed_standard() != 7;
 }
 
-static void a_plug_stays_until_the_last_thread_is_done_with_it(void **state)
+TEST(a_plug_stays_until_the_last_thread_is_done_with_it)
 {
     assert_int_equal(child_wait(child_start(overlap_plugs, NULL)), 0);
     assert_int_equal(child_wait(child_start(overlap_plugs, state)), 0);
@@ -191,9 +188,8 @@ static int fork_while_plugged(void *unused)
     return closed_standard() != 7;
 }
 
-static void a_forked_child_does_not_keep_its_parents_plugs_in_place(void **state)
+TEST(a_forked_child_does_not_keep_its_parents_plugs_in_place)
 {
-    (void)state;
     assert_int_equal(child_wait(child_start(fork_while_plugged, NULL)), 0);
 }
 
@@ -223,11 +219,10 @@ static int leave_an_orphan(void *argument)
     return 0;
 }
 
-static void an_orphan_does_not_wait_for_its_parents_plugs(void **state)
+TEST(an_orphan_does_not_wait_for_its_parents_plugs)
 {
     int ends[2];
     char failed = 1;
-    (void)state;
 
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, ends), 0);
     assert_int_equal(child_wait(child_start(leave_an_orphan, ends)), 0);
@@ -257,9 +252,8 @@ static int fork_while_plugging(void *unused)
     return bare.plug != NULL;
 }
 
-static void a_child_does_not_wait_for_a_thread_that_was_opening_a_plug(void **state)
+TEST(a_child_does_not_wait_for_a_thread_that_was_opening_a_plug)
 {
-    (void)state;
     assert_int_equal(child_wait(child_start(fork_while_plugging, NULL)), 0);
 }
 
@@ -277,18 +271,16 @@ static int close_plugs_in_use(void *unused)
     return closed_standard() != 7;
 }
 
-static void the_users_of_a_closed_plug_do_not_keep_the_next_one(void **state)
+TEST(the_users_of_a_closed_plug_do_not_keep_the_next_one)
 {
-    (void)state;
     assert_int_equal(child_wait(child_start(close_plugs_in_use, NULL)), 0);
 }
 
-static void waking_is_remembered_until_it_is_drained(void **state)
+TEST(waking_is_remembered_until_it_is_drained)
 {
     const uint64_t full = UINT64_MAX - 1;
     int fd = dlocki_wake_fd(NULL);
     int i;
-    (void)state;
     assert_true(fd >= 0);
     assert_int_equal(fcntl(fd, F_GETFD) & FD_CLOEXEC, FD_CLOEXEC);   /* no program inherits it */
     assert_int_equal(fcntl(fd, F_GETFL) & O_NONBLOCK, O_NONBLOCK);
@@ -320,14 +312,13 @@ static void ring(int number)
 }
 
 /* Nobody here starts again behind a signal: the caller may have been cancelled by it. */
-static void a_signal_ends_a_wait_and_time_does(void **state)
+TEST(a_signal_ends_a_wait_and_time_does)
 {
     struct pollfd one = {.fd = -1, .events = POLLIN};
     struct itimerval soon = {.it_value = {0, 20000}, .it_interval = {0, 20000}};
     struct sigaction ringing;
     struct sigaction before;
     int64_t began = now_ms();
-    (void)state;
     assert_int_equal(dlocki_wait_fds(NULL, &one, 1, 20), 0);
     assert_true(now_ms() - began >= 19);
     memset(&ringing, 0, sizeof ringing);
@@ -340,11 +331,10 @@ static void a_signal_ends_a_wait_and_time_does(void **state)
     assert_int_equal(sigaction(SIGALRM, &before, NULL), 0);
 }
 
-static void opening_and_closing_leaves_no_descriptor(void **state)
+TEST(opening_and_closing_leaves_no_descriptor)
 {
     int before = descriptors();
     int i;
-    (void)state;
     for (i = 0; i < 50; i++) {
         dlock_lock lock = DLOCK_INIT;
         dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);

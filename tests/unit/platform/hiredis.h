@@ -35,32 +35,28 @@ static void assert_refused_for_hiredis(void)
     assert_int_equal(other_hiredis.unfreed, 0);
 }
 
-static void a_hiredis_with_a_larger_reader_is_refused(void **state)
+TEST(a_hiredis_with_a_larger_reader_is_refused, NULL, use_real_hiredis)
 {
-    (void)state;
     use_other_hiredis(OWN_PLACE + WORD, OWN_PLACE + WORD);
     assert_refused_for_hiredis();
 }
 
-static void the_memory_after_a_smaller_reader_is_not_trusted(void **state)
+TEST(the_memory_after_a_smaller_reader_is_not_trusted, NULL, use_real_hiredis)
 {
-    (void)state;
     use_other_hiredis(OWN_PLACE - 2 * WORD, OWN_PLACE);
     assert_refused_for_hiredis();
 }
 
-static void a_hiredis_without_memory_is_not_refused(void **state)
+TEST(a_hiredis_without_memory_is_not_refused, NULL, use_real_hiredis)
 {
-    (void)state;
     other_hiredis.has_no_memory = true;
     dlock_factory *factory = dlock_open("unix:///unused.sock", NULL, NULL);
     assert_non_null(factory);
     dlock_close(factory);
 }
 
-static void a_connection_uses_no_reader_of_another_hiredis(void **state)
+TEST(a_connection_uses_no_reader_of_another_hiredis, NULL, use_real_hiredis)
 {
-    (void)state;
     dlocki_reply reply;
     use_other_hiredis(OWN_PLACE + WORD, OWN_PLACE + WORD);
     assert_null(dlocki_reader_open(&reply));

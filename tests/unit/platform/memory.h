@@ -1,11 +1,10 @@
 /* Wiping, atomics, and the page that detects fork(). */
 
-static void wiping_clears_what_it_is_told_to_and_nothing_else(void **state)
+TEST(wiping_clears_what_it_is_told_to_and_nothing_else)
 {
     static unsigned char bytes[64];
     size_t from;
     size_t size;
-    (void)state;
     for (from = 0; from < 8; from++) {
         for (size = 0; size <= sizeof bytes - from; size++) {
             size_t i;
@@ -18,10 +17,9 @@ static void wiping_clears_what_it_is_told_to_and_nothing_else(void **state)
     }
 }
 
-static void a_swap_happens_only_from_what_was_expected(void **state)
+TEST(a_swap_happens_only_from_what_was_expected)
 {
     int value = DLOCKI_CLAIM_FREE;
-    (void)state;
     assert_true(dlocki_swap(&value, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_FIRM));
     assert_int_equal(dlocki_load(&value), DLOCKI_CLAIM_FIRM);
     assert_false(dlocki_swap(&value, DLOCKI_CLAIM_FREE, DLOCKI_CLAIM_CANCELLABLE));
@@ -46,10 +44,9 @@ static int look_at_the_mark(void *argument)
     return 0;
 }
 
-static void a_mark_is_one_here_and_zero_in_all_who_descend_from_us(void **state)
+TEST(a_mark_is_one_here_and_zero_in_all_who_descend_from_us)
 {
     const int *mark = dlocki_mark_open();
-    (void)state;
     if (mark == NULL) {
         print_message("             not tried: this kernel wipes no pages\n");
         return;
@@ -85,11 +82,10 @@ static int pages_after_a_first_factory(void)
     return fake_call.pages;
 }
 
-static void a_thousand_factories_leave_no_page_behind(void **state)
+TEST(a_thousand_factories_leave_no_page_behind)
 {
     int pages = pages_after_a_first_factory();
     long before = wiped_on_fork();
-    (void)state;
     for (int i = 0; i < 1000; i++) {
         dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);
         if (i == 0 && factory->life->mark != NULL) {
@@ -103,11 +99,10 @@ static void a_thousand_factories_leave_no_page_behind(void **state)
 }
 
 /* Then a factory knows its process by the number. */
-static void a_kernel_that_wipes_no_pages_is_not_left_with_one(void **state)
+TEST(a_kernel_that_wipes_no_pages_is_not_left_with_one)
 {
     source *const each[] = {&fake_call.mmap, &fake_call.posix_madvise, &fake_call.posix_madvise};
     const long answers[] = {-ENOMEM, -EINVAL, 0};   /* 0: qemu-user accepts any advice */
-    (void)state;
     for (size_t i = 0; i < COUNT(each); i++) {
         int pages = pages_after_a_first_factory();
         dlock_factory *factory;

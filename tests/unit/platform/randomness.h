@@ -70,10 +70,9 @@ static void real_system(void)
 }
 
 /* Each byte is one that a source gave, in order, and no byte beside them is touched. */
-static void randomness_comes_from_the_kernel_or_not_at_all(void **state)
+TEST(randomness_comes_from_the_kernel_or_not_at_all)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(random_cases); i++) {
         const random_case *is = &random_cases[i];
         unsigned char bytes[34];
@@ -100,11 +99,10 @@ static void randomness_comes_from_the_kernel_or_not_at_all(void **state)
     }
 }
 
-static void no_bytes_need_no_randomness(void **state)
+TEST(no_bytes_need_no_randomness)
 {
     static const source nothing = GIVES(-ENOSYS);
     unsigned char byte = 0xee;
-    (void)state;
     fake_system(&nothing, &nothing, &nothing);
     assert_true(dlocki_random(NULL, &byte, 0));
     real_system();
@@ -116,11 +114,10 @@ static const source works = GIVES(ALL);
 static const source fails = GIVES(-ENOSYS);
 static const source absent = GIVES(-ENOENT);
 
-static void without_randomness_nothing_is_opened(void **state)
+TEST(without_randomness_nothing_is_opened)
 {
     dlock_error error;
     int before = descriptors();
-    (void)state;
     fake_system(&fails, &absent, &works);
     assert_null(dlock_open("redis://host", NULL, &error));
     real_system();
@@ -140,12 +137,11 @@ static void without_randomness_nothing_is_opened(void **state)
 }
 
 /* An owner is drawn for every attempt: when the kernel stops giving, so do the attempts. */
-static void without_randomness_nothing_is_asked_for(void **state)
+TEST(without_randomness_nothing_is_asked_for)
 {
     dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);
     dlock_options options = {.wait_ms = 5000};
     dlock_lock lock = DLOCK_INIT;
-    (void)state;
     fake_system(&fails, &absent, &works);
     assert_no(dlock_acquire(factory, &lock, "key", &options), &lock, DLOCK_UNREACHABLE);
     real_system();
@@ -159,10 +155,9 @@ static void without_randomness_nothing_is_asked_for(void **state)
     dlock_close(factory);
 }
 
-static void a_secret_is_wiped_whole(void **state)
+TEST(a_secret_is_wiped_whole)
 {
     char secret[] = {'a', 'b', 'c', 'd'};
-    (void)state;
     dlocki_wipe(secret, 3);
     assert_memory_equal(secret, "\0\0\0d", sizeof secret);
 }
@@ -203,12 +198,11 @@ static void check_all_differ(owner_text *owners, size_t count)
     }
 }
 
-static void no_two_owners_are_alike(void **state)
+TEST(no_two_owners_are_alike)
 {
     owner_text *owners = (owner_text *)calloc(OWNERS, sizeof *owners);
     dlock_factory *factories[2];
     size_t i;
-    (void)state;
     assert_non_null(owners);
     for (i = 0; i < 2; i++) {
         factories[i] = open_factory("redis://host", NULL);
@@ -240,13 +234,12 @@ static int draw_in_a_child(void *argument)
 }
 
 /* A child opens a factory of its own: its owners are new, although its memory is the parent's. */
-static void no_two_owners_are_alike_over_forks(void **state)
+TEST(no_two_owners_are_alike_over_forks)
 {
     const size_t count = (CHILDREN + 1) * CHILD_OWNERS;
     dlock_factory *factory = open_factory("redis://host", NULL);
     pid_t pids[CHILDREN];
     int i;
-    (void)state;
     shared = (owner_text *)shared_memory(count * sizeof *shared);
     for (i = 0; i < CHILDREN; i++) {
         pids[i] = child_start(draw_in_a_child, &i);
@@ -273,10 +266,9 @@ static int use_the_parents_factory(void *argument)
 }
 
 /* With the parent's factory its owners would have the parent's id. */
-static void a_child_draws_no_owner_from_its_parents_factory(void **state)
+TEST(a_child_draws_no_owner_from_its_parents_factory)
 {
     dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);
-    (void)state;
     assert_int_equal(child_wait(child_start(use_the_parents_factory, factory)), 0);
     dlock_close(factory);
 }
@@ -290,12 +282,11 @@ static bool give_known_bytes(void *context, unsigned char *bytes, size_t count)
     return true;
 }
 
-static void an_owner_is_written_in_lower_case_hex(void **state)
+TEST(an_owner_is_written_in_lower_case_hex)
 {
     static const dlocki_kernel kernel = {.random = give_known_bytes};
     static dlock_factory factory = {.id = "0123456789abcdef", .kernel = &kernel};
     owner_text owner;
-    (void)state;
     draw(&factory, owner);
     assert_string_equal(owner, "dl1-0123456789abcdef00017f809abcdeff");
 }

@@ -1,6 +1,6 @@
 /* Failures of lookups, sockets, timers, threads and texts. */
 
-static void a_name_that_cannot_be_looked_up_says_why(void **state)
+TEST(a_name_that_cannot_be_looked_up_says_why)
 {
     static const struct {
         int answer;
@@ -12,7 +12,6 @@ static void a_name_that_cannot_be_looked_up_says_why(void **state)
         {EAI_MEMORY, EMFILE, -ENOMEM}, {EAI_MEMORY, 0, -ENOMEM},      {EAI_AGAIN, 0, -ENOENT},
     };
     dlocki_address found[2];
-    (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         memset(&fake_call, 0, sizeof fake_call);
         fake_call.resolves = true;
@@ -25,12 +24,11 @@ static void a_name_that_cannot_be_looked_up_says_why(void **state)
 
 /* An address of a family whose addresses are longer than any that there is room for is passed over,
  * and so are those for which there is no room. */
-static void no_more_addresses_are_taken_than_fit(void **state)
+TEST(no_more_addresses_are_taken_than_fit)
 {
     struct sockaddr_in at[4];
     struct addrinfo list[4];
     dlocki_address found[3];
-    (void)state;
     memset(at, 0, sizeof at);
     memset(list, 0, sizeof list);
     for (int i = 0; i < 4; i++) {
@@ -55,12 +53,11 @@ static void no_more_addresses_are_taken_than_fit(void **state)
 }
 
 /* It goes on connecting in the background, as when it says that it does. */
-static void a_connect_that_a_signal_ends_goes_on(void **state)
+TEST(a_connect_that_a_signal_ends_goes_on)
 {
     dlocki_address to;
     int before = descriptors();
     int fd;
-    (void)state;
     memset(&to, 0, sizeof to);
     to.at.ss_family = AF_UNIX;
     to.length = sizeof(sa_family_t);
@@ -76,10 +73,9 @@ static void a_connect_that_a_signal_ends_goes_on(void **state)
     assert_int_equal(dlocki_connected(NULL, -1), EBADF);   /* nor can it be asked how that went */
 }
 
-static void what_a_signal_interrupts_is_sent_and_received_again(void **state)
+TEST(what_a_signal_interrupts_is_sent_and_received_again)
 {
     char bytes[4] = "";
-    (void)state;
     fake_call.send = (source)GIVES(-EINTR, -EINTR, 3);
     assert_int_equal(dlocki_send(NULL, -1, bytes, 4), 3);
     assert_int_equal(fake_call.send.calls, 3);
@@ -95,9 +91,8 @@ static void what_a_signal_interrupts_is_sent_and_received_again(void **state)
 }
 
 /* An old kernel has no timer on the clock that counts suspend. */
-static void a_timer_is_on_the_clock_that_instants_are_on(void **state)
+TEST(a_timer_is_on_the_clock_that_instants_are_on)
 {
-    (void)state;
     fake_call.timerfd_create = (source)GIVES(7);
     assert_int_equal(dlocki_timer_open(NULL), 7);
     assert_int_equal(fake_call.timers[0], CLOCK_BOOTTIME);
@@ -112,10 +107,9 @@ static void a_timer_is_on_the_clock_that_instants_are_on(void **state)
     fake_call.timerfd_create.count = 0;
 }
 
-static void a_timer_for_the_first_instant_is_not_one_that_is_stopped(void **state)
+TEST(a_timer_for_the_first_instant_is_not_one_that_is_stopped)
 {
     struct pollfd one = {.fd = dlocki_timer_open(NULL), .events = POLLIN};
-    (void)state;
     assert_true(one.fd >= 0);
     dlocki_timer_set(NULL, one.fd, 0);
     assert_int_equal(poll(&one, 1, 10000), 1);
@@ -125,13 +119,12 @@ static void a_timer_for_the_first_instant_is_not_one_that_is_stopped(void **stat
 }
 
 /* Each of the three descriptors behind dlock_fd may be the one that is not there. */
-static void without_descriptors_there_is_no_loop_and_later_there_is(void **state)
+TEST(without_descriptors_there_is_no_loop_and_later_there_is)
 {
     dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);
     source *const each[] = {&fake_call.epoll_create1, &fake_call.timerfd_create,
                             &fake_call.eventfd};
     int before = descriptors();
-    (void)state;
     for (size_t i = 0; i < COUNT(each); i++) {
         *each[i] = (source)GIVES(-EMFILE);
         assert_int_equal(dlock_fd(factory), -1);
@@ -144,13 +137,12 @@ static void without_descriptors_there_is_no_loop_and_later_there_is(void **state
     assert_int_equal(descriptors(), before - 1);
 }
 
-static void without_a_thread_nothing_that_renews_is_acquired(void **state)
+TEST(without_a_thread_nothing_that_renews_is_acquired)
 {
     static const dlock_options renewed = {.auto_renew = true};
     dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);
     dlock_lock lock = DLOCK_INIT;
     int before = descriptors();
-    (void)state;
     fake_call.pthread_create = (source)GIVES(-EAGAIN);
     assert_no(dlock_acquire(factory, &lock, "key", &renewed), &lock, DLOCK_MEMORY);
     assert_int_equal(dlock_why(&lock)->os_errno, EAGAIN);
@@ -170,10 +162,9 @@ static void without_a_thread_nothing_that_renews_is_acquired(void **state)
 }
 
 /* Better no words than those of whatever happened before. */
-static void a_text_that_cannot_be_written_is_empty(void **state)
+TEST(a_text_that_cannot_be_written_is_empty)
 {
     dlock_error error;
-    (void)state;
     memset(&error, 'x', sizeof error);
     fake_call.vsnprintf = (source)GIVES(-EOVERFLOW);
     assert_false(dlocki_say(&error, DLOCK_BUSY, 5, "%s", "words"));
@@ -188,8 +179,7 @@ static void a_text_that_cannot_be_written_is_empty(void **state)
     assert_string_equal(error.text, "one");
 }
 
-static void the_process_is_the_one_the_kernel_says(void **state)
+TEST(the_process_is_the_one_the_kernel_says)
 {
-    (void)state;
     assert_int_equal(dlocki_pid(NULL), getpid());
 }

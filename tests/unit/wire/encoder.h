@@ -1,6 +1,6 @@
 /* The bytes that are sent for each command and for the handshake. */
 
-static void a_number_is_written_in_decimal(void **state)
+TEST(a_number_is_written_in_decimal)
 {
     static const struct {
         int64_t number;
@@ -26,7 +26,6 @@ static void a_number_is_written_in_decimal(void **state)
         {1000000000000000000, "1000000000000000000"},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(numbers); i++) {
         char digits[21];
         char expected[40];
@@ -42,9 +41,8 @@ static void a_number_is_written_in_decimal(void **state)
     }
 }
 
-static void a_string_is_framed_by_its_length_whatever_it_holds(void **state)
+TEST(a_string_is_framed_by_its_length_whatever_it_holds)
 {
-    (void)state;
     empty();
     dlocki_put_bulk(&out, "", 0);
     check_out("$0\r\n\r\n", 6);
@@ -105,10 +103,9 @@ static const struct {
     {DLOCKI_COMMAND_BREAK, false, IN("\0"), 0, IN("*6\r\n" BREAK NUL_AND_HELPERS)},
 };
 
-static void a_command_is_written_byte_for_byte(void **state)
+TEST(a_command_is_written_byte_for_byte)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(commands); i++) {
         dlocki_command command =
             command_of(commands[i].kind, commands[i].key, commands[i].key_length);
@@ -171,10 +168,9 @@ static const struct {
      "*6\r\n$3\r\nSET\r\n$1\r\nk\r\n" BULK_OWNER NX_PX "$5\r\n30000\r\n"},
 };
 
-static void a_ticket_is_written_byte_for_byte(void **state)
+TEST(a_ticket_is_written_byte_for_byte)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(tickets); i++) {
         dlocki_command command = command_of(tickets[i].kind, "k", 1);
         command.letter = tickets[i].letter;
@@ -209,12 +205,11 @@ static int words_of(const char **words, size_t *lengths, int most)
 
 /* Read back as the script reads it (ARGV[3] or '', ARGV[4] or 0, ARGV[5] ~= '0'), every ask means
  * what was meant, and its last argument is never one that could have been left out. */
-static void an_ask_means_to_the_script_what_was_meant(void **state)
+TEST(an_ask_means_to_the_script_what_was_meant)
 {
     static const char letters[] = {0, 'g', 'n', 'h'};
     static const int64_t scores[] = {0, 1, 1795398000123456, 9007199254740991};
     int i;
-    (void)state;
     for (i = 0; i < 4 * 4 * 2 * 2; i++) {
         dlocki_command command = command_of(DLOCKI_COMMAND_ASK, "k", 1);
         const char *words[16];
@@ -239,7 +234,7 @@ static void an_ask_means_to_the_script_what_was_meant(void **state)
     }
 }
 
-static void a_script_has_the_sha1_by_which_it_is_called(void **state)
+TEST(a_script_has_the_sha1_by_which_it_is_called)
 {
     static const struct {
         const char *text;
@@ -253,7 +248,6 @@ static void a_script_has_the_sha1_by_which_it_is_called(void **state)
     };
     char digits[41];
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(known); i++) {
         model_sha1(known[i].text, strlen(known[i].text), digits);
         assert_string_equal(digits, known[i].sha1);
@@ -265,13 +259,12 @@ static void a_script_has_the_sha1_by_which_it_is_called(void **state)
 }
 
 /* Without arguments, once.lua only reads. */
-static void a_look_at_a_job_has_five_keys_and_no_argument(void **state)
+TEST(a_look_at_a_job_has_five_keys_and_no_argument)
 {
     static const char keys[] = "$1\r\n5\r\n$1\r\nk\r\n$9\r\n{k}:queue\r\n$9\r\n{k}:fence\r\n"
                                "$8\r\n{k}:once\r\n$11\r\n{k}:once:v1\r\n";
     dlocki_query query = {.script = DLOCKI_SCRIPT_ONCE, .argument = "v1"};
     dlocki_command command = command_of(DLOCKI_COMMAND_LIST, "k", 1);
-    (void)state;
     command.query = &query;
     empty();
     assert_true(dlocki_put_command(&out, &command));
@@ -280,10 +273,9 @@ static void a_look_at_a_job_has_five_keys_and_no_argument(void **state)
 }
 
 /* After NOSCRIPT the body stands where the SHA-1 stood, and nothing else is different. */
-static void the_whole_script_stands_where_its_sha1_stood(void **state)
+TEST(the_whole_script_stands_where_its_sha1_stood)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(scripts); i++) {
         static char expected[DLOCKI_OUT_MAX];
         dlocki_command command = command_of(scripts[i].kind, "k", 1);
@@ -326,11 +318,10 @@ static const int all_kinds[] = {DLOCKI_COMMAND_SET,     DLOCKI_COMMAND_ASK,
                                 DLOCKI_COMMAND_INSPECT, DLOCKI_COMMAND_BREAK};
 
 /* There is room for a command if there is room for the longest one: so that none is ever cut. */
-static void the_longest_command_fits_its_limit(void **state)
+TEST(the_longest_command_fits_its_limit)
 {
     char key[DLOCK_KEY_MAX];
     size_t i;
-    (void)state;
     memset(key, 'k', sizeof key);
     key[0] = '{';
     key[2] = '}';   /* the longer shape of helper keys */
@@ -356,10 +347,9 @@ static void the_longest_command_fits_its_limit(void **state)
                 DLOCKI_OUT_MAX);
 }
 
-static void without_room_nothing_is_written(void **state)
+TEST(without_room_nothing_is_written)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(all_kinds); i++) {
         dlocki_command command = command_of(all_kinds[i], "k", 1);
         size_t at;
@@ -383,12 +373,11 @@ static void without_room_nothing_is_written(void **state)
     }
 }
 
-static void what_was_sent_makes_room(void **state)
+TEST(what_was_sent_makes_room)
 {
     dlocki_command command = command_of(DLOCKI_COMMAND_ASK, "k", 1);
     size_t at;
     size_t written;
-    (void)state;
     empty();
     assert_true(dlocki_put_command(&out, &command));
     written = out.to;
@@ -413,7 +402,7 @@ static void what_was_sent_makes_room(void **state)
 #define SUBSCRIBE "*2\r\n$9\r\nSUBSCRIBE\r\n$22\r\ndlock:0123456789abcdef\r\n"
 
 /* The handshake travels in one piece before the first command. */
-static void a_handshake_is_written_byte_for_byte(void **state)
+TEST(a_handshake_is_written_byte_for_byte)
 {
     static const struct {
         const char *url;
@@ -442,7 +431,6 @@ static void a_handshake_is_written_byte_for_byte(void **state)
         {"unix://me:pw@/s?db=3", "it", true, true, "ANL", IN(AUTH_ME SETNAME_IT SUBSCRIBE)},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(handshakes); i++) {
         dlock_config config = {.client_name = handshakes[i].client_name};
         dlock_factory *factory = open_factory(handshakes[i].url, &config);

@@ -171,10 +171,9 @@ static void check_error(const char *text, int kind, bool elsewhere)
     }
 }
 
-static void an_error_is_classified_by_its_first_word(void **state)
+TEST(an_error_is_classified_by_its_first_word)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(error_cases); i++) {
         check_error(error_cases[i].text, error_cases[i].kind, error_cases[i].elsewhere);
     }
@@ -196,10 +195,9 @@ static void check_proxy_error_was_met(const struct dlocki_proxy_error *is)
 }
 
 /* Every row of the library's tables is met by some row of ours, and none hides behind another. */
-static void every_class_of_errors_was_met(void **state)
+TEST(every_class_of_errors_was_met)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(dlocki_error_classes); i++) {
         bool met = false;
         size_t j;
@@ -251,10 +249,9 @@ static const error_case wrapped[] = {
     {"x @user_script: 1: OOM y", DOUBT},
 };
 
-static void an_error_from_inside_a_script_is_unwrapped(void **state)
+TEST(an_error_from_inside_a_script_is_unwrapped)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(wrapped); i++) {
         check_error(wrapped[i].text, wrapped[i].kind, wrapped[i].elsewhere);
     }
@@ -273,10 +270,9 @@ static const error_case dashed[] = {
     {TWICE "--OOM x", DOUBT},
 };
 
-static void an_error_of_redis_6s_own_checks_is_unwrapped_too(void **state)
+TEST(an_error_of_redis_6s_own_checks_is_unwrapped_too)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(dashed); i++) {
         check_error(dashed[i].text, dashed[i].kind, dashed[i].elsewhere);
     }
@@ -292,17 +288,16 @@ static const error_case wordless[] = {
     {TWICE "This Redis command is not allowed from scripts", REFUSAL},
 };
 
-static void a_refusal_of_redis_6_inside_a_script_is_one(void **state)
+TEST(a_refusal_of_redis_6_inside_a_script_is_one)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(wordless); i++) {
         check_error(wordless[i].text, wordless[i].kind, wordless[i].elsewhere);
     }
 }
 
 /* A server may quote what it was sent. Its words are classified, never repeated. */
-static void the_words_of_a_server_are_never_repeated(void **state)
+TEST(the_words_of_a_server_are_never_repeated)
 {
     static const char *const quoting[] = {
         "-ERR unknown command 'AUTH', with args beginning with: '" MARKER "' \r\n",
@@ -313,7 +308,6 @@ static void the_words_of_a_server_are_never_repeated(void **state)
     };
     dlock_factory *factory = open_factory("redis://host", NULL);
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(quoting); i++) {
         dlock_error error = {0};
         dlocki_verdict verdict = judge(quoting[i], strlen(quoting[i]), DLOCKI_COMMAND_AUTH, true);

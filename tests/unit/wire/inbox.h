@@ -70,10 +70,9 @@ static const inbox_case inbox_cases[] = {
     {IN("-NOAUTH x\r\n"), DLOCKI_MESSAGE_NONE, 0, 0},
 };
 
-static void the_inbox_takes_what_was_subscribed_to_and_nothing_else(void **state)
+TEST(the_inbox_takes_what_was_subscribed_to_and_nothing_else)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(inbox_cases); i++) {
         outcome is = read_whole(inbox_cases[i].bytes, inbox_cases[i].length);
         dlocki_message message = dlocki_judge_inbox(&is.reply, ID);
@@ -160,10 +159,9 @@ static const struct {
     {IN(OWNER), DLOCKI_MESSAGE_HEARSAY, 0, 0},
 };
 
-static void a_payload_is_a_grant_a_loss_a_hint_or_hearsay(void **state)
+TEST(a_payload_is_a_grant_a_loss_a_hint_or_hearsay)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(payloads); i++) {
         dlocki_message message = payload(payloads[i].text, payloads[i].length);
         if (message.kind != payloads[i].kind) {
@@ -181,12 +179,11 @@ static void a_payload_is_a_grant_a_loss_a_hint_or_hearsay(void **state)
 }
 
 /* Whoever cuts a message in two makes hearsay of it, but where it ends in a number. */
-static void a_cut_payload_is_hearsay(void **state)
+TEST(a_cut_payload_is_hearsay)
 {
     static const char grant[] = "g " OWNER " 77 1795398000123456";
     static const char loss[] = "b " OWNER;
     size_t length;
-    (void)state;
     for (length = 0; length < sizeof grant - 1; length++) {
         dlocki_message message = payload(grant, length);
         bool whole = length > sizeof grant - 1 - 16;   /* the clock has a digit at least */
@@ -198,11 +195,10 @@ static void a_cut_payload_is_hearsay(void **state)
 }
 
 /* A payload that is longer than what is kept ends in nothing that could be believed. */
-static void a_payload_longer_than_what_is_kept_is_hearsay(void **state)
+TEST(a_payload_longer_than_what_is_kept_is_hearsay)
 {
     char text[256];
     size_t length;
-    (void)state;
     for (length = 80; length <= 200; length++) {
         int head = snprintf(text, sizeof text, "g " OWNER " 1 1");
         memset(text + head, ' ', sizeof text - (size_t)head);
@@ -216,7 +212,7 @@ static void a_payload_longer_than_what_is_kept_is_hearsay(void **state)
 }
 
 /* A message says nothing that the one before it said. */
-static void a_message_leaves_nothing_for_the_next(void **state)
+TEST(a_message_leaves_nothing_for_the_next)
 {
     static const char stream[] = MESSAGE "$38\r\nb " OWNER "\r\n"
                                          "*2\r\n:1\r\n:2\r\n"
@@ -231,7 +227,6 @@ static void a_message_leaves_nothing_for_the_next(void **state)
     static dlocki_reply reply;
     redisReader *reader;
     size_t i;
-    (void)state;
     memset(&reply, 0, sizeof reply);
     reader = dlocki_reader_open(&reply);
     assert_non_null(reader);

@@ -67,7 +67,7 @@ static bool check_any_message(const dlocki_reply *reply)
 }
 
 /* Replies put together at random out of the pieces of real ones, a million bytes of them. */
-static void no_bytes_whatever_do_harm(void **state)
+TEST(no_bytes_whatever_do_harm)
 {
     static const char *const scraps[] = {
         "*",
@@ -113,7 +113,6 @@ static void no_bytes_whatever_do_harm(void **state)
     int round;
     unsigned replies = 0;
     unsigned messages = 0;
-    (void)state;
     for (round = 0; round < 30000; round++) {
         char bytes[800];
         size_t length = 0;

@@ -198,20 +198,18 @@ static void check_outcome(const outcome *is, const wire_case *expected)
     }
 }
 
-static void a_reply_is_read_for_what_it_is(void **state)
+TEST(a_reply_is_read_for_what_it_is)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(wire_cases); i++) {
         outcome whole = read_whole(wire_cases[i].bytes, wire_cases[i].length);
         check_outcome(&whole, &wire_cases[i]);
     }
 }
 
-static void a_reply_cut_at_any_byte_is_the_same_reply(void **state)
+TEST(a_reply_cut_at_any_byte_is_the_same_reply)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(wire_cases); i++) {
         const wire_case *is = &wire_cases[i];
         size_t split;
@@ -228,7 +226,7 @@ static void a_reply_cut_at_any_byte_is_the_same_reply(void **state)
 
 /* RESP3 was never asked for. The older hiredis does not know it and the newer one does: neither
  * makes a reply of it that an acquire could believe. */
-static void resp3_is_no_answer(void **state)
+TEST(resp3_is_no_answer)
 {
     static const struct {
         const char *bytes;
@@ -259,7 +257,6 @@ static void resp3_is_no_answer(void **state)
         {IN("_\r\n")},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(cases); i++) {
         outcome is = read_whole(cases[i].bytes, cases[i].length);
         if (is.kind != BROKEN) {
@@ -269,12 +266,11 @@ static void resp3_is_no_answer(void **state)
 }
 
 /* 1 was ours, 2 the ticket went, 4 handed over, 8 could not notify: only these together. */
-static void a_release_answers_what_its_script_can_say(void **state)
+TEST(a_release_answers_what_its_script_can_say)
 {
     static const bool possible[16] = {true,  true, true, true, false, true,  true,  true,
                                       false, true, true, true, false, false, false, false};
     int flags;
-    (void)state;
     for (flags = -1; flags <= 16; flags++) {
         bool fits = flags >= 0 && flags < 16 && possible[flags];
         assert_int_equal(dlocki_flags_fit(flags, false), fits);
@@ -282,12 +278,11 @@ static void a_release_answers_what_its_script_can_say(void **state)
     }
 }
 
-static void deep_nesting_ends_at_the_second_level(void **state)
+TEST(deep_nesting_ends_at_the_second_level)
 {
     static char deep[40000];
     size_t i;
     outcome is;
-    (void)state;
     for (i = 0; i < sizeof deep; i += 4) {
         memcpy(deep + i, "*1\r\n", 4);
     }
@@ -301,10 +296,9 @@ static void deep_nesting_ends_at_the_second_level(void **state)
 
 /* What we ask for in vain is told apart from memory running out: both end in the same error of
  * the reader. */
-static void a_strange_shape_is_marked(void **state)
+TEST(a_strange_shape_is_marked)
 {
     outcome is;
-    (void)state;
     is = read_whole("*8\r\n", 4);
     assert_true(is.strange);
     is = read_whole("*1\r\n+a\r\n", 8);
@@ -317,12 +311,11 @@ static void a_strange_shape_is_marked(void **state)
 
 /* A newer hiredis has types of its own for texts, arrays and nothing, and hands them to the same
  * functions. Nobody asked for them. */
-static void types_of_a_newer_reader_are_strange(void **state)
+TEST(types_of_a_newer_reader_are_strange)
 {
     dlocki_reply reply;
     redisReadTask task;
     char text[] = "text";
-    (void)state;
     for (int type = REDIS_REPLY_ERROR + 1; type < REDIS_REPLY_ERROR + 12; type++) {
         memset(&reply, 0, sizeof reply);
         memset(&task, 0, sizeof task);
@@ -345,10 +338,9 @@ static void types_of_a_newer_reader_are_strange(void **state)
     assert_true(reply.strange);
 }
 
-static void a_second_reply_is_seen_behind_the_first(void **state)
+TEST(a_second_reply_is_seen_behind_the_first)
 {
     outcome is = read_whole("+OK\r\n+OK\r\n", 10);
-    (void)state;
     assert_int_equal(is.kind, REPLY);
     assert_int_equal(is.left, 5);
     is = read_whole("$-1\r\n\0", 6);
@@ -356,7 +348,7 @@ static void a_second_reply_is_seen_behind_the_first(void **state)
 }
 
 /* One reader, many replies: nothing of one is left in the next. */
-static void a_reply_leaves_nothing_for_the_next(void **state)
+TEST(a_reply_leaves_nothing_for_the_next)
 {
     static const char stream[] = "*4\r\n$1\r\na\r\n:2\r\n:3\r\n$1\r\nd\r\n+OK\r\n:7\r\n$-1\r\n-ERR "
                                  "x\r\n*1\r\n:9\r\n+PONG\r\n";
@@ -367,7 +359,6 @@ static void a_reply_leaves_nothing_for_the_next(void **state)
     dlocki_reply reply;
     redisReader *reader;
     size_t i;
-    (void)state;
     memset(&reply, 0, sizeof reply);
     reader = dlocki_reader_open(&reply);
     assert_non_null(reader);
@@ -396,7 +387,7 @@ static void a_reply_leaves_nothing_for_the_next(void **state)
 }
 
 /* A text of any length is cut to what fits, and the rest is not kept. */
-static void a_long_text_is_cut(void **state)
+TEST(a_long_text_is_cut)
 {
     static const char heads[] = {'-', '+'};
     char *bytes = (char *)malloc(MEGABYTE + 64);
@@ -404,7 +395,6 @@ static void a_long_text_is_cut(void **state)
     outcome is;
     size_t i;
     int head;
-    (void)state;
     assert_non_null(bytes);
     for (i = 0; i < 2; i++) {
         memset(bytes, 'x', MEGABYTE);
@@ -438,13 +428,12 @@ static void a_long_text_is_cut(void **state)
 }
 
 /* In an array a text is cut, too, and its length is that of what was kept. */
-static void a_long_text_in_an_array_is_cut(void **state)
+TEST(a_long_text_in_an_array_is_cut)
 {
     enum { MOST = DLOCKI_PART_MAX };
     static const size_t lengths[] = {0, 1, 22, MOST - 1, MOST, MOST + 1, MOST + 2, 65535, MEGABYTE};
     char *bytes = (char *)malloc(6 * (MEGABYTE + 64));
     size_t i;
-    (void)state;
     assert_non_null(bytes);
     for (i = 0; i < COUNT(lengths); i++) {
         size_t kept = lengths[i] < MOST ? lengths[i] : MOST;
@@ -476,11 +465,10 @@ static void a_long_text_in_an_array_is_cut(void **state)
 }
 
 /* The buffer has grown before the first reply comes, so that none needs memory. */
-static void a_reader_has_its_buffer_from_the_start(void **state)
+TEST(a_reader_has_its_buffer_from_the_start)
 {
     dlocki_reply reply;
     redisReader *reader;
-    (void)state;
     memset(&reply, 0, sizeof reply);
     reader = dlocki_reader_open(&reply);
     assert_non_null(reader);

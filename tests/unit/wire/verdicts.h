@@ -107,10 +107,9 @@ static const ask_case ask_cases[] = {
     {"$1\r\n1\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
 };
 
-static void an_ask_takes_what_its_script_says_and_nothing_else(void **state)
+TEST(an_ask_takes_what_its_script_says_and_nothing_else)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(ask_cases); i++) {
         const ask_case *is = &ask_cases[i];
         dlocki_verdict verdict =
@@ -129,7 +128,7 @@ static void an_ask_takes_what_its_script_says_and_nothing_else(void **state)
 }
 
 /* What a refusal says besides: the lease, the server's clock, our score and place, whose it is. */
-static void held_tells_score_place_clock_and_whose_it_is(void **state)
+TEST(held_tells_score_place_clock_and_whose_it_is)
 {
     static const struct {
         const char *bytes;
@@ -144,7 +143,6 @@ static void held_tells_score_place_clock_and_whose_it_is(void **state)
          1000000, false},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(cases); i++) {
         dlocki_verdict is =
             judge(cases[i].bytes, strlen(cases[i].bytes), DLOCKI_COMMAND_ASK, i % 2 == 0);
@@ -156,11 +154,10 @@ static void held_tells_score_place_clock_and_whose_it_is(void **state)
 }
 
 /* A grant that is told in full brings the server's clock, a bare fence does not. */
-static void a_grant_tells_the_clock_if_it_is_told_in_full(void **state)
+TEST(a_grant_tells_the_clock_if_it_is_told_in_full)
 {
     dlocki_verdict is =
         judge(IN("*4\r\n:1\r\n:5\r\n:30000\r\n:1795398000123456\r\n"), DLOCKI_COMMAND_ASK, true);
-    (void)state;
     assert_int_equal(is.kind, DLOCKI_VERDICT_GRANTED);
     assert_true(is.now_us == 1795398000123456);
     assert_true(is.score == 0 && is.place == 0 && !is.foreign);
@@ -226,10 +223,9 @@ static const struct {
     {IN("-WRONGTYPE x\r\n"), DLOCKI_VERDICT_REFUSED, 0, 0, 0, false, 0},
 };
 
-static void an_inspection_takes_what_its_script_says_and_nothing_else(void **state)
+TEST(an_inspection_takes_what_its_script_says_and_nothing_else)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(inspections); i++) {
         outcome is = read_whole(inspections[i].bytes, inspections[i].length);
         dlocki_verdict verdict = dlocki_judge(DLOCKI_COMMAND_INSPECT, i % 2 == 0, 0, &is.reply);
@@ -250,11 +246,10 @@ static void an_inspection_takes_what_its_script_says_and_nothing_else(void **sta
     }
 }
 
-static void an_owner_is_a_prefix_and_32_hex_digits(void **state)
+TEST(an_owner_is_a_prefix_and_32_hex_digits)
 {
     char text[40];
     size_t i;
-    (void)state;
     memcpy(text, OWNER "00", 39);
     for (i = 0; i < 39; i++) {
         assert_int_equal(dlocki_is_owner(text, i), i == 36);
@@ -325,10 +320,9 @@ static const struct {
 #undef G
 };
 
-static void each_command_takes_its_own_reply_only(void **state)
+TEST(each_command_takes_its_own_reply_only)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(by_type); i++) {
         const char *bytes = by_type[i].bytes;
         const int expected[] = {by_type[i].handshake, by_type[i].handshake, by_type[i].handshake,
@@ -357,10 +351,9 @@ static void each_command_takes_its_own_reply_only(void **state)
 }
 
 /* Their answers are arrays; anything else but an error is babble. */
-static void an_inspection_and_a_subscription_take_no_plain_reply(void **state)
+TEST(an_inspection_and_a_subscription_take_no_plain_reply)
 {
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(by_type); i++) {
         const char *bytes = by_type[i].bytes;
         int expected = *bytes == '-' ? by_type[i].ping : DLOCKI_VERDICT_GARBAGE;
@@ -373,10 +366,9 @@ static void an_inspection_and_a_subscription_take_no_plain_reply(void **state)
 
 /* A plain SET says nothing of a lease: a grant has the one that was asked for, a holder's is not
  * known. */
-static void a_plain_set_tells_no_lease(void **state)
+TEST(a_plain_set_tells_no_lease)
 {
     dlocki_verdict verdict = judge("+OK\r\n", 5, DLOCKI_COMMAND_SET, false);
-    (void)state;
     assert_int_equal(verdict.kind, DLOCKI_VERDICT_GRANTED);
     assert_int_equal(verdict.lease_ms, 30000);
     verdict = judge("$-1\r\n", 5, DLOCKI_COMMAND_SET, false);
@@ -385,7 +377,7 @@ static void a_plain_set_tells_no_lease(void **state)
 }
 
 /* A NUL ends our copy of a text, but not what the server said. */
-static void a_text_with_a_nul_is_not_its_beginning(void **state)
+TEST(a_text_with_a_nul_is_not_its_beginning)
 {
     static const struct {
         const char *bytes;
@@ -399,7 +391,6 @@ static void a_text_with_a_nul_is_not_its_beginning(void **state)
         {IN("+PONG\0x\r\n"), DLOCKI_COMMAND_PING},
     };
     size_t i;
-    (void)state;
     for (i = 0; i < COUNT(cases); i++) {
         dlocki_verdict verdict = judge(cases[i].bytes, cases[i].length, cases[i].kind, false);
         assert_int_equal(verdict.kind, DLOCKI_VERDICT_GARBAGE);
