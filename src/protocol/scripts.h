@@ -2,7 +2,7 @@
  * In later files K is the lock's key, Q its queue, F its fence and L its label. */
 #pragma once
 #include "base/config.h"
-#include "protocol/lua.h"
+#include "build/generated/lua.h"
 
 /* Writes a source with the files that it includes, without a NUL, and returns the length. If `to`
  * is NULL, it only measures. The generator rejects a file that includes itself, so this ends. */

@@ -18,7 +18,7 @@ fails_with() { is "$status" 1 && says "$1" && says "$2"; }
 keep() {
     mkdir "$1"
     cp build/abi/libdlock.so "$1/libdlock.so.0"
-    ${CC:-cc} -iquote src -o "$1/program" "$work/opens.c" "$1/libdlock.so.0"
+    ${CC:-cc} -iquote src -iquote . -o "$1/program" "$work/opens.c" "$1/libdlock.so.0"
 }
 cat >"$work/opens.c" <<'END'
 #include "dlock.h"

@@ -49,7 +49,8 @@ notices() {
     sed "$2" "$1" >"$copy/$1"
     header --check
     check "$1: stale after a change" eval "is $status 1 && says 'is stale'"
-    check "$1: the check writes nothing" cmp src/protocol/lua.h "$copy/src/protocol/lua.h"
+    check "$1: the check writes nothing" \
+        eval "cmp dlock.h $copy/dlock.h && [ ! -e $copy/build ]"
     header
     header --scripts "$copy/sent"
     sum=$(sha1sum <"$copy/sent/acquire.lua" | cut -c 1-40)
@@ -63,12 +64,13 @@ notices src/base/config.h 's/define DLOCKI_SERVE_MAX /&1/'
 # has no banner, because the first line of dlock.h must give the version.
 misplaced_lines() {
     awk 'BEGIN { file = "src/manual.h" }
-        /^\/\* -+ src\/[^ ]+ \*\/$/ { file = $3; next }
+        /^\/\* -+ (src|build)\/[^ ]+ \*\/$/ { file = $3; next }
         $0 != "" {
             while ((found = (getline line <file) > 0) && line != $0) continue
             if (!found) print file ": " $0
         }' dlock.h
 }
+sh tools/header.sh --lua
 misplaced_lines | head >"$out"
 check 'each line of dlock.h is under the banner of its file' test ! -s "$out"
 

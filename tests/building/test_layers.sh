@@ -18,7 +18,7 @@ none() {
 
 # includes ROOT: prints "FILE INCLUDED_FILE" for each include that names a folder.
 includes() (
-    cd "$1" && grep '^#include ".*/.*"' -- $(find -- */ -name '*.[ch]') |
+    cd "$1" && grep '^#include ".*/.*"' -- $(find -- */ -name '*.[ch]') | grep -v '"build/' |
         sed "s|:#include \"| |; s| $1/| |; s|\".*||"
 )
 

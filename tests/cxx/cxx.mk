@@ -9,7 +9,7 @@ AS_CXX = $(patsubst own,$(CXX),$(subst gcc,g++,$(subst clang,clang++,$(call PIEC
 CXX_SUITE = $(Q)mkdir -p $(@D)/deps; echo '  CXX  $@'; $(AS_CXX) $(OUR_FLAGS) -Werror \
     -MF $(@D)/deps/$(@F).d $($(call PIECE,3)_FLAGS) -g1 $(HIREDIS_CFLAGS) -o $@ \
     $(filter %.cc %.o,$^) $(call LIBS_OF,debug,support)
-build/cxx/%.o: tests/cxx/implementation.c | deps
+build/cxx/%.o: tests/cxx/implementation.c | deps $(LUA_HEADER)
 	@mkdir -p $(@D); echo '  CC   $@'
 	$(Q)$(AS_C) $(OUR_FLAGS) $($(call PIECE,2)_FLAGS) $(HIREDIS_CFLAGS) -c -o $@ $<
 .SECONDEXPANSION:

@@ -68,7 +68,7 @@ build_shared_objects() {
 
 # As in tests/tests.mk, the library's suites share one copy, unless they define a macro for it.
 build_implementation() {
-    mkdir -p "$directory/declared" "$directory/defined" &&
+    mkdir -p "$directory/declared" "$directory/defined" && sh tools/header.sh --lua &&
         awk -f tools/header/split.awk >"$directory/declared/dlock.h" &&
         awk -v keep=. -f tools/header/split.awk >"$directory/defined/dlock.h" || exit 1
     build -iquote "$directory/defined" -c -o "$directory/library.o" tests/harness/linked/library.c

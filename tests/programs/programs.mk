@@ -13,7 +13,7 @@ PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; clang++ -std=c++20 $(1) $(
 # `make check` builds these two copies of the library anyway.
 build/programs/asan: build/check-asan/$(LINKED_LIBRARY)
 build/programs/tsan: build/cxx/clang-tsan.o
-build/programs/asan build/programs/tsan: tests/programs/programs.cc | deps
+build/programs/asan build/programs/tsan: tests/programs/programs.cc | deps $(LUA_HEADER)
 	$(call PROGRAMS_LINK)
 
 OTHER_PROGRAMS := build/programs/other/asan build/programs/other/tsan

@@ -4,6 +4,7 @@
 # and the includes that it needs to compile alone, up to an empty line. These lines are left out.
 # They may name only files that are complete by then, so src/dlock.h fixes the order of the layers.
 # A banner names the file of the lines below it, so it is repeated after a nested file.
+# The variable `generated` names the file to read in place of the one below build/.
 
 function fail(text) {
     print "amalgamate: " text | "cat >&2"
@@ -22,11 +23,15 @@ function banner(path,    dashes) {
     announced = path
 }
 
-function emit(name,    path, line, status, in_head, quoted) {
-    path = "src/" name
+function emit(name,    path, file, line, status, in_head, quoted) {
+    path = file = "src/" name
+    if (name ~ /^build\//) {
+        path = name
+        file = generated
+    }
     if (name in begun) fail(path " is included twice")
     begun[name] = 1
-    while ((status = (getline line < path)) > 0) {
+    while ((status = (getline line < file)) > 0) {
         if (line == "#pragma once") {
             in_head = 1
         } else if (line ~ /^#include "/) {
@@ -42,7 +47,7 @@ function emit(name,    path, line, status, in_head, quoted) {
         }
     }
     if (status < 0) fail("cannot read " path)
-    close(path)
+    close(file)
     done[name] = 1
 }
 

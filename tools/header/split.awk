@@ -28,7 +28,7 @@ function convert(line, is_kept) {
 }
 
 function emit(name,    path, line, number, status, quoted) {
-    path = "src/" name
+    path = name ~ /^build\// ? name : "src/" name
     if (name in begun) return
     begun[name] = 1
     print "#line 1 \"" path "\""

@@ -66,13 +66,19 @@ LIBS_OF = $(strip $(call GATHER,LIBS,$(2)) $(or $($(1)_LIBS),$(HIREDIS_LIBS)) -l
 LINK = $(if $(filter %.cc,$(SOURCES_$(2))),$(CXX) $(CXXFLAGS),$(CC) $(CFLAGS)) $($(1)_FLAGS) \
     $($(1)_LINKER) $(LDFLAGS) -o $@ $^ $(call LIBS_OF,$(1),$(2))
 
+$(LUA_HEADER): tools/header/scripts.awk src/public.h src/base/config.h \
+    $(wildcard src/scripts/*.lua src/scripts/*/*.lua)
+	$(Q)sh tools/header.sh --lua && touch $@
+# A release build uses only dlock.h, as users do.
+LUA_HEADER_FOR = $(if $(filter-out release,$(1)),$(LUA_HEADER))
+
 # Of two sources with one name, calls.c and calls.cc, the first rule takes its own.
 define COMPILE_RULES
-build/$(1)/%.o: %.cc | deps
+build/$(1)/%.o: %.cc | deps $(call LUA_HEADER_FOR,$(1))
 	@mkdir -p $$(@D); echo '  CXX  $$@'
 	$$(Q)$$(CXX) -std=gnu++17 $$(OUR_FLAGS) $$($(1)_FLAGS) $$(HIREDIS_CFLAGS) $$(LIBRARY_FLAGS) \
 	    $$(CPPFLAGS) $$(CXXFLAGS) -c -o $$@ $$<
-build/$(1)/%.o: %.c | deps
+build/$(1)/%.o: %.c | deps $(call LUA_HEADER_FOR,$(1))
 	@mkdir -p $$(@D); echo '  CC   $$@'
 	$$(Q)$$(CC) -std=gnu11 $$(OUR_FLAGS) $$($(1)_FLAGS) $$(HIREDIS_CFLAGS) $$(LIBRARY_FLAGS) \
 	    $$(CPPFLAGS) $$(CFLAGS) -c -o $$@ $$<
@@ -88,7 +94,8 @@ $(CONFIGURATIONS:%=build/%/$(1)): build/%/$(1): $(call OBJECTS,%,$(1))
 endef
 $(foreach name,$(sort $(PROGRAMS)),$(eval $(call LINK_RULE,$(name))))
 
-$(DECLARED)/dlock.h build/split/defined/dlock.h: tools/header/split.awk $(filter src/%,$(SOURCES))
+$(DECLARED)/dlock.h build/split/defined/dlock.h: tools/header/split.awk $(LUA_HEADER) \
+    $(filter src/%,$(SOURCES))
 	@mkdir -p $(@D)
 	$(Q)awk -v keep=$(if $(findstring defined,$@),.) -f tools/header/split.awk >$@
 

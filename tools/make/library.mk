@@ -52,9 +52,9 @@ library: deps  ## build the shared library, build/libdlock.so
 	$(call WHICH_HIREDIS,build/libdlock.so)
 
 # For tools/abi.sh. It is built from src/, because libabigail knows a public type by its file.
-build/abi/libdlock.so: $(filter src/% tools/abi/%,$(SOURCES)) tools/make/library.mk
+build/abi/libdlock.so: $(filter src/% tools/abi/%,$(SOURCES)) $(LUA_HEADER) tools/make/library.mk
 	$(Q)set -e; mkdir -p $(@D); \
-	$(call BUILD_LIBRARY,$@,src/dlock.h tools/abi/constants.c) -iquote src
+	$(call BUILD_LIBRARY,$@,src/dlock.h tools/abi/constants.c) -iquote src -iquote .
 
 NEEDS_abi := gcc=gcc abidiff=abigail-tools
 $(call TARGET,abi,$(NEEDS_cc) $(NEEDS_abi) openssl)

@@ -92,7 +92,7 @@ ALONE = -x $(if $(IS_CXX),c++,c) -std=gnu$(if $(IS_CXX),++17,11) \
     $(if $(filter src/windows/% tests/windows/%.c tests/windows/strict.h,$*),$(FOR_WINDOWS)) \
     -Werror=implicit-function-declaration -Wno-pragma-once-outside-header
 .PHONY: $(LINT_FILES)
-$(SOURCES:%=lint/%): lint/%: | deps
+$(SOURCES:%=lint/%): lint/%: | deps $(LUA_HEADER)
 	$(Q)$(if $(filter src/%,$*),clang -fsyntax-only $(ALONE) $*)
 	$(Q)$(if $(filter $*,$(EXEMPT) $(CHECKED_TOGETHER)),,sh tools/lint/tidy.sh $(TIDY_PART)$* $(ALONE))
 $(SCRIPTS:%=lint/%): lint/%: | deps
@@ -108,7 +108,7 @@ TOGETHER_src/cxx/lock.h := $(wildcard src/cxx/*.h)
 TOGETHER_src/windows/system.h := $(filter-out %/msvc.h,$(wildcard src/windows/*.h))
 TOGETHER := $(addprefix lint/together/src/,tls/link.h cxx/lock.h windows/system.h)
 .PHONY: $(TOGETHER)
-$(TOGETHER): lint/together/%: | deps
+$(TOGETHER): lint/together/%: | deps $(LUA_HEADER)
 	$(Q)sh tools/lint/tidy.sh --together '$(filter-out $(EXEMPT),$(TOGETHER_$*))' $(ALONE)
 lint: CHECKED_TOGETHER := $(foreach run,$(TOGETHER:lint/together/%=%),$(TOGETHER_$(run)))
 # The run for programs.cc also reports on these: see tools/lint/tidy.sh.

@@ -66,5 +66,7 @@ RUNNER := sh tools/run.sh
 # $(call BUILT_FOR,suites): the programs that they name.
 BUILT_FOR = $(filter-out %/,$(filter build/%,$(subst ',,$(1))))
 
+# The scripts as C. Whatever is compiled from src/, and not from dlock.h, needs this file.
+LUA_HEADER := build/generated/lua.h
 # The dlock.h in this folder declares the functions of the implementation, without their bodies.
 DECLARED := build/split/declared

@@ -153,7 +153,7 @@ function finish(    file, differs) {
 BEGIN {
     RS = "\001"   # read each source at once
     for (i = 1; ARGV[i] ~ /^(src|cli)\//; i++) {
-        if ((getline text <ARGV[i]) > 0 && text !~ /^\/[*] Generated /) {
+        if ((getline text <ARGV[i]) > 0) {
             source[ARGV[i]] = text
             flat[ARGV[i]] = squeezed(text)
         }

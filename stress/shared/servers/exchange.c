@@ -1,6 +1,5 @@
 #include "stress/shared/servers/exchange.h"
 
-#include "src/protocol/lua.h"
 #include "stress/shared/servers/link.h"
 
 #include <stdlib.h>
@@ -71,10 +70,10 @@ static bool note_request(struct exchange *exchange, const redisReply *request)
 static bool has_effect(enum proxy_aim aim, const redisReply *reply)
 {
     if (reply->type == REDIS_REPLY_INTEGER) {
-        return aim == PROXY_GRANT || (reply->integer & DLOCKI_LUA_WAS_HELD) != 0;
+        return aim == PROXY_GRANT || (reply->integer & link_was_held) != 0;
     }
     return aim == PROXY_GRANT && reply->elements > 0 &&
-           reply->element[0]->integer == DLOCKI_LUA_GRANTED;
+           reply->element[0]->integer == link_granted;
 }
 
 static bool note_reply(struct exchange *exchange, const redisReply *reply)

@@ -305,6 +305,8 @@ void link_each_url(const char *text, void (*visit)(const char *url))
 /* ----------------------------------------------------------------------------------------- keys */
 
 const char link_if_held[] = DLOCK_IF_HELD;
+const int link_granted = DLOCKI_LUA_GRANTED;
+const int link_was_held = DLOCKI_LUA_WAS_HELD;
 
 const char *link_prefix(const char *text)
 {

@@ -57,6 +57,10 @@ struct ssl_st *link_tls_session(const char *host);
 /* DLOCK_IF_HELD. It is here because the tests plant their bugs only in this copy of the library. */
 extern const char link_if_held[];
 
+/* The first value in the reply to an acquire that won, and a flag in the reply to a release. */
+extern const int link_granted;
+extern const int link_was_held;
+
 /* The URL's ?prefix=, or "". The text is valid until the next call. */
 const char *link_prefix(const char *url);
 

@@ -3,7 +3,7 @@
 #define STRESS_NEMESIS_PROXY_H
 
 #include "dlock.h"
-#include "src/protocol/lua.h"
+#include "build/generated/lua.h"
 #include "stress/shared/servers/detour.h"
 #include "stress/shared/servers/proxy.h"
 #include "tests/stress/nemesis/world.h"
