@@ -57,7 +57,6 @@ Q := $(if $(V),,@)
 
 VERSION := $(shell sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
 FOLDERS := $(wildcard src cli python tests fuzz stress examples bench tools cmake docs .ci)
-# examples/dlock has a link to each C file of cli/, for builds that name the command's former place.
 SOURCES := $(sort $(shell find $(FOLDERS) -type f \( -name '*.[ch]' -o -name '*.cc' \)))
 SCRIPTS := $(sort $(shell find $(FOLDERS) -name '*.sh') .ci/run)
 

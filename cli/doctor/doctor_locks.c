@@ -25,7 +25,7 @@ static int64_t now_us(void)
     return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
-static void done(dlock_lock *lock, bool answer, void *user)
+static void on_handed_over(dlock_lock *lock, bool answer, void *user)
 {
     (void)lock;
     *(bool *)user = answer;
@@ -90,7 +90,7 @@ static bool hand_over(const struct report *report, const char *key, dlock_error 
     bool fine = dlock_acquire(factory, &first, key, &options) && dlock_extend(&first, 0);
     *why = *dlock_why(&first);
     options.wait_ms = QUEUE_MS + 4000;
-    if (fine && dlock_acquire_start(factory, &second, key, &options, done, &handed)) {
+    if (fine && dlock_acquire_start(factory, &second, key, &options, on_handed_over, &handed)) {
         struct pollfd look = {dlock_fd(factory), POLLIN, 0};
         await_waiter(report, key, &second);
         fine = dlock_release(&first);

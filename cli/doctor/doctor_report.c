@@ -82,7 +82,7 @@ void say_works(struct report *report)
         answer(report, WORKS_FENCE), answer(report, WORKS_QUEUE), answer(report, WORKS_SHARING));
 }
 
-static void on_event(const dlock_event *event, void *user)
+static void on_doctor_event(const dlock_event *event, void *user)
 {
     struct report *report = user;
     if (event->kind == DLOCK_EVENT_MUTE && report->why_mute.text[0] == '\0') {
@@ -101,7 +101,7 @@ bool visit(struct report *report, const char *url, dlock_config config)
     report->config = config;
     report->mute = false;
     report->why_mute.text[0] = '\0';
-    config.on_event = on_event;
+    config.on_event = on_doctor_event;
     config.user = report;
     report->server.factory = login_open(url, config, &report->server.error);
     return report->server.factory != NULL;

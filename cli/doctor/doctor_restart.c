@@ -31,7 +31,7 @@ static bool is_counted(const struct server *counts, const char *command)
     return counts_of(counts, command).text[0] != '\0';
 }
 
-static bool has_succeeded(const struct server *counts, const char *command)
+static bool has_ever_succeeded(const struct server *counts, const char *command)
 {
     struct value fields = counts_of(counts, command);
     long long calls = strtoll(list_field(fields.text, "calls").text, NULL, 10);
@@ -46,19 +46,20 @@ static bool read_counts(struct server *counts)
     if (!server_read_section(counts, "commandstats")) {
         return false;
     }
-    return is_counted(counts, "config|get") && !has_succeeded(counts, "config|resetstat");
+    return is_counted(counts, "config|get") && !has_ever_succeeded(counts, "config|resetstat");
 }
 
 /* Asks only a server that answers CONFIG GET, because a denial would be recorded in ACL LOG. */
 static bool has_acl_file(struct report *report, const struct server *counts)
 {
-    return has_succeeded(counts, "config|get") &&
+    return has_ever_succeeded(counts, "config|get") &&
            server_setting(&report->server, "aclfile").text[0] != '\0';
 }
 
 static bool is_unsaved(const struct server *counts)
 {
-    return has_succeeded(counts, "config|set") && !has_succeeded(counts, "config|rewrite");
+    return has_ever_succeeded(counts, "config|set") &&
+           !has_ever_succeeded(counts, "config|rewrite");
 }
 
 bool has_unsaved_settings(const struct report *report)
@@ -90,13 +91,14 @@ static bool warn_of_settings(struct report *report, const struct server *counts)
 /* CONFIG REWRITE saves no users if the server has an aclfile. */
 static bool warn_of_users(struct report *report, const struct server *counts)
 {
-    bool has_used_acl_file = has_succeeded(counts, "acl|save") || has_succeeded(counts, "acl|load");
-    if (!has_succeeded(counts, "acl|setuser") || has_used_acl_file) {
+    bool has_used_acl_file =
+        has_ever_succeeded(counts, "acl|save") || has_ever_succeeded(counts, "acl|load");
+    if (!has_ever_succeeded(counts, "acl|setuser") || has_used_acl_file) {
         return false;
     }
 
     bool needs_acl_save = has_acl_file(report, counts);
-    if (!needs_acl_save && has_succeeded(counts, "config|rewrite")) {
+    if (!needs_acl_save && has_ever_succeeded(counts, "config|rewrite")) {
         return false;
     }
 
@@ -133,7 +135,7 @@ void check_restart(struct report *report)
         return;
     }
 
-    if (has_succeeded(&counts, "config|set") || has_succeeded(&counts, "acl|setuser")) {
+    if (has_ever_succeeded(&counts, "config|set") || has_ever_succeeded(&counts, "acl|setuser")) {
         say(report, LEVEL_OK, "restart",
             "changes were saved at least once; a restart undoes any later ones");
     } else {

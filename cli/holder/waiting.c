@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 enum {
-    QUIET_MS = 1000,     /* a shorter wait shows nothing              */
+    UNSEEN_MS = 1000,    /* a shorter wait shows nothing              */
     TROUBLE_MS = 10200,  /* a wait that gives up after 10 s needs no second message */
     DRAW_MS = 250,
     LOOK_MS = 1000,
@@ -32,8 +32,8 @@ void waiting_open(struct waiting *waiting, const struct settings *settings, dloc
 
     waiting->look.seeks_outer = outer_exists();
     waiting->trouble_since = waiting->began;
-    waiting->draws_at = waiting->is_at_terminal ? waiting->began + QUIET_MS : NEVER;
-    waiting->looks_at = waiting->began + QUIET_MS - DRAW_MS;
+    waiting->draws_at = waiting->is_at_terminal ? waiting->began + UNSEEN_MS : NEVER;
+    waiting->looks_at = waiting->began + UNSEEN_MS - DRAW_MS;
 }
 
 /* Never shows another program's value, which may be a secret. */
@@ -122,7 +122,7 @@ static bool is_held(const dlock_error *why)
     return why->code == DLOCK_BUSY || why->code == DLOCK_TIMEOUT;
 }
 
-static void draw(const struct waiting *waiting)
+static void draw_progress(const struct waiting *waiting)
 {
     char whole[2 * LINE_BYTES] = "";
     char fitted[LINE_BYTES + 1] = "";
@@ -252,7 +252,7 @@ static bool take_turn(struct waiting *waiting, int64_t until, struct signal *sig
     until = earlier(until, tell_trouble(waiting));
     if (clock_ms() >= waiting->draws_at) {
         waiting->draws_at = clock_ms() + DRAW_MS;
-        draw(waiting);
+        draw_progress(waiting);
     }
 
     signals_wait(dlock_fd(waiting->look.factory), -1, earlier(until, waiting->draws_at));

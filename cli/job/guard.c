@@ -106,7 +106,7 @@ static void note_detached(struct watch *watch, int fatal)
 }
 
 /* A signal to the command's parent, as in `kill $PPID`, is meant for dlock. */
-static void read_signals(struct watch *watch)
+static void read_own_signals(struct watch *watch)
 {
     struct signal signal;
     pid_t dlock = watch->guard.descendants.dlock;
@@ -124,7 +124,7 @@ static void read_signals(struct watch *watch)
     }
 }
 
-static void reap_children(struct watch *watch)
+static void reap_own_children(struct watch *watch)
 {
     int status;
     for (pid_t child; (child = waitpid(-1, &status, WNOHANG)) > 0;) {
@@ -142,8 +142,8 @@ static void wait_for_events(struct watch *watch, int64_t until)
     until = watch->relay.due_at != 0 ? earlier(until, watch->relay.due_at) : until;
     signals_wait(watch->alone ? -1 : watch->guard.socket, -1, until);
     read_orders(watch);
-    read_signals(watch);
-    reap_children(watch);
+    read_own_signals(watch);
+    reap_own_children(watch);
     if (watch->relay.due_at != 0 && clock_ms() >= watch->relay.due_at) {
         relay_flush(&watch->relay);
     }

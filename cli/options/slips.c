@@ -38,7 +38,7 @@ static const char *meant_by(const char *word)
 
 /* False after any error, which the acquire then reports or survives in its own way. Another
  * program's value without an expiry is data, not a lock. */
-static bool is_held(const struct settings *settings, const char *key)
+static bool is_key_held(const struct settings *settings, const char *key)
 {
     dlock_config config = {.tls_insecure = settings->insecure};
     dlock_factory *factory = login_open(settings->url, config, NULL);
@@ -60,7 +60,7 @@ void refuse_slip(const struct settings *settings)
 
     const char *meant = meant_by(settings->key);
     const char *word = settings->command[0];
-    if (meant == NULL || !isatty(STDIN_FILENO) || !is_held(settings, word)) {
+    if (meant == NULL || !isatty(STDIN_FILENO) || !is_key_held(settings, word)) {
         return;
     }
 

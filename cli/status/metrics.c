@@ -7,16 +7,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum metric { HOLDERS, WAITERS, HELD, EXPIRES, LONGEST_WAIT, FINISHED, METRICS };
+enum metric { HOLDERS, WAITING, HELD_FOR, EXPIRES_IN, LONGEST_WAIT, FINISHED, METRICS };
 
 static const struct {
     const char *name;
     const char *help;
 } metrics[METRICS] = {
     [HOLDERS] = {"dlock_lock_holders", "Clients that hold the lock."},
-    [WAITERS] = {"dlock_lock_waiters", "Clients in the lock's queue, without dead ones."},
-    [HELD] = {"dlock_lock_held_seconds", "Time since the lock was acquired."},
-    [EXPIRES] = {"dlock_lock_expires_in_seconds", "Time until the lock expires, unless renewed."},
+    [WAITING] = {"dlock_lock_waiters", "Clients in the lock's queue, without dead ones."},
+    [HELD_FOR] = {"dlock_lock_held_seconds", "Time since the lock was acquired."},
+    [EXPIRES_IN] = {"dlock_lock_expires_in_seconds",
+                    "Time until the lock expires, unless renewed."},
     [LONGEST_WAIT] = {"dlock_lock_longest_wait_seconds", "Time since the first live waiter came."},
     [FINISHED] = {"dlock_lock_finished", "1 if only --keep holds the lock, after its job."},
 };
@@ -42,11 +43,11 @@ static double value_of(const dlock_listing *lock, enum metric metric)
     switch (metric) {
     case HOLDERS:
         return (double)lock->info.holders;
-    case WAITERS:
+    case WAITING:
         return (double)live_waiters(lock);
-    case HELD:
+    case HELD_FOR:
         return (double)lock->held_ms / 1000;
-    case EXPIRES:
+    case EXPIRES_IN:
         if (!lock->info.held) {
             return -1;
         }

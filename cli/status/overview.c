@@ -12,7 +12,7 @@
 
 enum { METRICS_LOCKS_MAX = 500 };
 
-static void print_json(const struct snapshot *snapshot)
+static void print_overview_json(const struct snapshot *snapshot)
 {
     fputs("{\"locks\": [", stdout);
     for (size_t i = 0; i < snapshot->count; i++) {
@@ -40,7 +40,7 @@ static int show_overview(const struct settings *settings)
         metrics_print(&snapshot,
                       settings->max_locks >= 0 ? (size_t)settings->max_locks : METRICS_LOCKS_MAX);
     } else if (settings->json) {
-        print_json(&snapshot);
+        print_overview_json(&snapshot);
     } else {
         table_print(stdout, &snapshot, screen_size().columns);
     }

@@ -50,7 +50,7 @@ static void leave(void)
 }
 
 /* Lets the default action happen, so that a shell sees that the signal has ended its child. */
-static void on_signal(int number)
+static void on_screen_signal(int number)
 {
     int saved = errno;
     leave();
@@ -70,7 +70,7 @@ static void on_signal(int number)
 void screen_open(void)
 {
     static const int numbers[] = {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP};
-    struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_NODEFER | SA_RESTART};
+    struct sigaction action = {.sa_handler = on_screen_signal, .sa_flags = SA_NODEFER | SA_RESTART};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
         struct sigaction inherited;
         if (sigaction(numbers[i], NULL, &inherited) == 0 && inherited.sa_handler != SIG_IGN) {

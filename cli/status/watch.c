@@ -17,7 +17,7 @@
  * most a fifth of the server's time. */
 enum { KEY_PAUSE_MS = 400, LIST_PAUSE_MS = 1000, REST = 4, REDRAW_MS = 500 };
 
-struct watch {
+struct status_watch {
     const struct settings *settings;
     dlock_factory *factory;
     bool draws;
@@ -28,7 +28,7 @@ struct watch {
     bool has_warned;
 };
 
-static bool read_drawn_key(struct watch *watch)
+static bool read_drawn_key(struct status_watch *watch)
 {
     struct status status = {.seats = NULL};
     if (!status_read(&status, watch->factory, watch->settings, &watch->error)) {
@@ -42,7 +42,7 @@ static bool read_drawn_key(struct watch *watch)
     return true;
 }
 
-static bool read_snapshot(struct watch *watch)
+static bool read_snapshot(struct status_watch *watch)
 {
     struct snapshot snapshot = {.locks = NULL};
     bool first = watch->read_at.text[0] == '\0';
@@ -67,7 +67,7 @@ static bool read_snapshot(struct watch *watch)
 }
 
 /* After an error the last state stays, so that an outage does not look like free locks. */
-static bool read_locks(struct watch *watch)
+static bool read_locks(struct status_watch *watch)
 {
     bool known;
     if (watch->draws && watch->settings->key != NULL) {
@@ -90,7 +90,7 @@ static void print_wrapped(FILE *out, const char *text, size_t columns)
     }
 }
 
-static void draw(const struct watch *watch)
+static void draw(const struct status_watch *watch)
 {
     char *lines = NULL;
     size_t size;
@@ -120,7 +120,7 @@ static void draw(const struct watch *watch)
 }
 
 /* Also redraws during the pause, in case the window's size changes or the job is resumed. */
-static void pause_after_read(const struct watch *watch, int64_t began)
+static void pause_after_read(const struct status_watch *watch, int64_t began)
 {
     int64_t least_ms = watch->settings->key != NULL ? KEY_PAUSE_MS : LIST_PAUSE_MS;
     int64_t now = clock_ms();
@@ -135,7 +135,7 @@ static void pause_after_read(const struct watch *watch, int64_t began)
     }
 }
 
-static void read_again(struct watch *watch)
+static void read_again(struct status_watch *watch)
 {
     bool had_failed = watch->error.code != DLOCK_OK;
     if (had_failed) {   /* a new factory reads a cluster's map again */
@@ -157,7 +157,7 @@ static void read_again(struct watch *watch)
 }
 
 /* The first read must succeed, so that dlock does not watch a mistyped host name forever. */
-static int read_and_show(struct watch *watch)
+static int read_and_show(struct status_watch *watch)
 {
     int64_t began = clock_ms();
     if (!read_locks(watch)) {
@@ -178,9 +178,9 @@ static int read_and_show(struct watch *watch)
 
 int watch_status(const struct settings *settings)
 {
-    struct watch watch = {.settings = settings,
-                          .factory = open_factory(settings),
-                          .draws = !settings->json && screen_can_draw()};
+    struct status_watch watch = {.settings = settings,
+                                 .factory = open_factory(settings),
+                                 .draws = !settings->json && screen_can_draw()};
     screen_open();
 
     int status = read_and_show(&watch);

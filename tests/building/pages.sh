@@ -3,7 +3,7 @@
 # tests/harness/shell/checks.sh.
 
 # shellcheck disable=SC2034 # the scripts that read this file use it
-pages="README.md CHANGELOG.md CONTRIBUTING.md $(find docs -name '*.md' | sort | xargs)"
+pages="README.md CHANGELOG.md CONTRIBUTING.md $(find docs examples -name '*.md' | sort | xargs)"
 top=$PWD
 borrowed=
 

@@ -13,7 +13,9 @@ LINT := $(foreach c,gcc clang,$(foreach std,c99 c11 c17,build/lint/$(c)-$(std).o
     $(foreach c,g++ clang++,$(foreach std,c++11 c++17 c++20,build/lint/$(c)-$(std).o))
 LINT += $(LINT:%.o=%-tls.o)
 LINT += $(foreach c,g++ clang++,$(foreach std,c++11 c++20,build/lint/layer-$(c)-$(std).o))
-OTHERS := $(filter-out fuzz/% tests/building/% tests/windows/%,$(SOURCES))
+# examples/dlock/dlock.c only includes the files of cli/, which are checked one by one.
+LINTED := $(filter-out examples/dlock/dlock.c,$(SOURCES))
+OTHERS := $(filter-out fuzz/% tests/building/% tests/windows/%,$(LINTED))
 # `make check` builds bench/quick and the programs in tests/ and stress/ with fatal warnings, so
 # they are left out.
 IN_PROGRAMS := $(foreach file,$(filter tests/% stress/%,$(OTHERS)),$(if $(OWNER_$(file)),$(file)))
@@ -66,7 +68,7 @@ build/lint/layer-clang++-%.o: tests/building/compile/layer.cc
 # `make lint/FILE` checks one file. A header is checked alone, so it must include what it uses.
 EXEMPT := $(shell grep -s '^[.a-z]' tools/lint-exempt.txt)
 GONE = $(filter-out $(SOURCES) $(SCRIPTS),$(EXEMPT))
-LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(SOURCES) $(SCRIPTS))
+LINT_FILES := $(addprefix lint/,tools/lint-exempt.txt $(LINTED) $(SCRIPTS))
 # A header is C++ if its folder has only C++ sources.
 IS_CXX = $(strip $(filter %.cc src/cxx/% tests/cxx/%.h %/as_msvc.h,$*) \
     $(if $(wildcard $(*D)/*.c),,$(wildcard $(*D)/*.cc)))

@@ -1,1 +1,0 @@
-../../cli/options/arguments.c

@@ -1,1 +1,0 @@
-../../cli/holder/break.c

@@ -1,1 +1,0 @@
-../../cli/base/clock.c

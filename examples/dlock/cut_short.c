@@ -1,1 +1,0 @@
-../../cli/job/cut_short.c

@@ -1,1 +1,0 @@
-../../cli/locks/describe.c

@@ -1,1 +1,0 @@
-../../cli/doctor/doctor_nodes.c

@@ -1,1 +1,0 @@
-../../cli/job/grace.c

@@ -1,1 +1,0 @@
-../../cli/base/line.c

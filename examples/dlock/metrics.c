@@ -1,1 +1,0 @@
-../../cli/status/metrics.c

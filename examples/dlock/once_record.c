@@ -1,1 +1,0 @@
-../../cli/locks/once_record.c

@@ -1,1 +1,0 @@
-../../cli/base/password_text.c

@@ -1,1 +1,0 @@
-../../cli/system/proc_text.c

@@ -1,1 +1,0 @@
-../../cli/status/screen.c

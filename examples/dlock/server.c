@@ -1,1 +1,0 @@
-../../cli/doctor/server.c

@@ -1,1 +1,0 @@
-../../cli/options/slips.c

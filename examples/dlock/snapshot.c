@@ -1,1 +1,0 @@
-../../cli/locks/snapshot.c

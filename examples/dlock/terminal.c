@@ -1,1 +1,0 @@
-../../cli/system/terminal.c

@@ -1,1 +1,0 @@
-../../cli/base/text_file.c

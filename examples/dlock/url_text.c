@@ -1,1 +1,0 @@
-../../cli/base/url_text.c

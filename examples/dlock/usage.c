@@ -1,1 +1,0 @@
-../../cli/options/usage.c

@@ -1,1 +1,0 @@
-../../cli/holder/waiting.c
