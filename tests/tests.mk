@@ -80,7 +80,7 @@ UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 NEEDS_cli := promtool=prometheus tmux=tmux python3=python3 zsh=zsh fish=fish \
     systemd-analyze=systemd $(NEEDS_certificates)
 NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(NEEDS_linters) \
-    clang-format=clang-format patch=patch \
+    $(NEEDS_windows_headers) clang-format=clang-format patch=patch \
     ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base $(NEEDS_python_tests) $(NEEDS_abi) luajit=luajit \
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
     lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \

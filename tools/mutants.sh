@@ -20,7 +20,8 @@
 #         --jobs N        number of mutants at a time (default: processors + 1)
 #         --keep          keep the work directory, and print its name
 #         --list          list the mutants, by file
-#         --check         only check the lists, and fuzz/checks.txt: texts, names, suites and tests
+#         --check         only check the lists, and fuzz/checks.txt: texts, names, suites and tests;
+#                         and that the mutants of the shared build compile
 #         --help          show this text
 #
 # tests/mutants/ lists the mutants, and docs/contributing/testing.md explains their format.
@@ -224,6 +225,22 @@ store_learned_tests() {
     echo "lines corrected in tests/mutants/: $(grep -c . "$work/learned")"
 }
 
+# Makes the copy that has all mutants of the shared build.
+plant() {
+    place "$work/planted" && read_lists "$work/planted" plant "$names" >"$work/listed" &&
+        sh "$work/planted/tools/header.sh"
+}
+
+# An error begins with the name of its mutant.
+planted_compiles() {
+    # shellcheck disable=SC2086 # flags are words
+    $cc -std=gnu11 -fsyntax-only -Werror=implicit-function-declaration $hiredis_cflags \
+        -DDLOCK_IMPLEMENTATION -DDLOCK_TLS -DDLOCKI_TOOL -x c "$work/planted/dlock.h" \
+        2>"$work/errors" && return
+    grep error "$work/errors" >&2
+    return 1
+}
+
 known=$(known | tr '\n' ' ')
 for suite in ${suites:-$known}; do
     case " $known " in *" $suite "*) ;; *) die "there is no suite $suite; there are: $known" ;; esac
@@ -243,14 +260,14 @@ if [ "$learn" ]; then sed 's/:[^ ]*//' "$work/listed"; else cat "$work/listed"; 
 if [ "$check" ]; then
     [ ! -f "$here/fuzz/checks.txt" ] || read_checks "$here" check >/dev/null ||
         die 'the list of make fuzz-power is wrong, see above'
+    plant && planted_compiles || die 'the text after a "+" does not compile, see above'
     exit 0
 fi
 
 mkdir "$work/claims" "$work/of" "$work/logs" "$work/model"
 : >"$work/results"
 : >"$work/learned"
-place "$work/planted" && read_lists "$work/planted" plant "$names" >"$work/listed" &&
-    sh "$work/planted/tools/header.sh" || exit 1
+plant || exit 1
 select_mutants
 count=$(grep -c . "$work/mutants")
 [ -z "$quick" ] || [ "$names$paths" ] || [ "$count" -ge $quick_minimum ] ||

@@ -1,4 +1,5 @@
-/* Parses the options in a URL's query. */
+/* Parses the options in a URL's query. A new option also belongs in the fuzzer's lists, in
+ * fuzz/small/url.h, and in the table of docs/reference.md. */
 #pragma once
 #include "base/config.h"
 #include "base/errors.h"

@@ -133,7 +133,8 @@ installs_only_the_header no-such-option LDFLAGS=--no-such-option
 few=$(sh tools/mutants.sh --list | awk '!seen[$1]++ { printf "%s,", $2 }')
 for room in configuration platform text scripts wire machine transport books debts calls tls \
     links talk sentinels cluster quorum waits crew drivers scope; do
-    check "mutants.sh --room=$room" sh tools/mutants.sh --check --room="$room" --only "$few"
+    check "mutants.sh --room=$room" \
+        [ -n "$(sh tools/mutants.sh --list --room="$room" --only "$few")" ]
 done
 run 60 sh tools/mutants.sh --list --in src/machine/,base/config.h
 check 'mutants.sh --in selects folders and files' \
@@ -154,6 +155,11 @@ mutants_check() {
 }
 mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/d' 'not found in src/'
 mutants_check '/^#define DLOCK_DEFAULT_EXPIRY_MS/p' 'found more than once in src/public.h'
+
+run 60 make -n lint/src/api/handles.h
+check 'make lint/FILE: needs no MinGW' eval 'says clang-tidy && ! says mingw'
+run 60 make -n lint/src/windows/set.h
+check 'make lint/FILE: unless the file is for Windows' says =mingw
 
 run 60 make -n deps DEPS_FOR=matrix PORTS=arm64
 check 'PORTS selects the cross compilers' is "$(grep -o '=gcc-[^ ]*' "$out")" =gcc-aarch64-linux-gnu

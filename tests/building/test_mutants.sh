@@ -62,6 +62,14 @@ sed -i 's/live_any sums:gone/sums:gone live_any/' tests/mutants/list.txt
 mutants --check
 check '--check: a stored test must exist' refuses 'sums has no test gone'
 
+cp "$list" "$work/list"
+sed -i 's/sums:gone/sums/' "$list"
+mutant 'stale sums' 'goto done;' 'return renamed_since;'
+mutants --check
+check '--check: a stale replacement is named' \
+    eval "refuses 'does not compile' && says 'mutant stale'"
+cp "$work/list" "$list"
+
 mutant 'higher sums:it_doubles' '#define LIMIT 10' '#define LIMIT 11'
 mutants --learn
 check '--learn: all are caught' ends 0 '3 passed, 0 failed'

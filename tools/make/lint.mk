@@ -131,10 +131,12 @@ is-formatted: | deps
 	@sh tools/lint/format.sh check $(SOURCES)
 
 # "lint/" stands for each lint/FILE.
-$(call TARGET,lint/,$(NEEDS_cc) $(NEEDS_linters) $(NEEDS_python_headers))
+$(call TARGET,lint/,$(NEEDS_cc) $(NEEDS_linters) \
+    $(if $(filter lint/python/%,$(MAKECMDGOALS)),$(NEEDS_python_headers)) \
+    $(if $(findstring /windows/,$(MAKECMDGOALS)),$(NEEDS_windows_headers)))
 $(call TARGET,lint,$(NEEDS_cc) $(NEEDS_linters) $(NEEDS_compilers) support model openssl libuv \
     libevent benchmark clang-format=clang-format luacheck=lua-check flake8=flake8 mypy=mypy \
-    $(NEEDS_python_headers))
+    $(NEEDS_python_headers) $(NEEDS_windows_headers))
 lint: header-is-fresh $(TOGETHER) $(PATTERNS) is-formatted $(LINT_FILES)
 lint: $(LINT) $(OWN) $(OWNXX)  ## check strict warnings and formatting, and run the linters
 	@luacheck --quiet --formatter plain src/scripts || bad=1; \

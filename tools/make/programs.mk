@@ -56,8 +56,8 @@ NEEDS_redis := redis-server=redis-server
 NEEDS_certificates := openssl=openssl
 NEEDS_neighbours := redis.py=python3-redis node=nodejs npm=npm
 NEEDS_build_systems := pkg-config=pkg-config cmake=cmake meson=meson
-NEEDS_linters := clang=clang clang-tidy=clang-tidy shellcheck=shellcheck \
-    /usr/share/mingw-w64/include/windows.h=mingw-w64-x86-64-dev
+NEEDS_linters := clang=clang clang-tidy=clang-tidy shellcheck=shellcheck
+NEEDS_windows_headers := /usr/share/mingw-w64/include/windows.h=mingw-w64-x86-64-dev
 
 # A suite is a command line for run.sh, in quotes if it has several words. Each list begins with the
 # suites that take longest. Where a list is a function, its argument is the configuration.
