@@ -36,14 +36,20 @@ check 'docs/building.md: the lines for a Mac find the installed header' is "$sta
 # --- testing
 
 page=docs/contributing/testing.md
-for program in debug/test_url debug/dlock debug/test_engine_many cxx/test_cxx-gcc-11-asan; do
+for program in debug/test_url debug/dlock debug/test_engine_many debug/sentinels debug/nodes \
+    cxx/test_cxx-gcc-11-asan; do
     borrow "build/$program" "build/$program"
 done
+
+# The suites of a whole subject run elsewhere, so here they are only planned.
+typed "$(block $page 'make test T=' | sed 's/T=renewal/& -n/')"
+check "$page: make test T= runs a test, a check and a suite" succeeds_with test_mutants
+check "$page: and finds a subject" says build/debug/test_live_renew
 
 # Each of these two suites runs in full elsewhere, so one test is enough here.
 typed "$(block $page 'make build/debug/test_url' | sed 's|sh tests/cli/|DLOCK_TEST=says_nothing &|
     s/^make test-cxx/& DLOCK_TEST=a_job_runs_once/')"
-check "$page: single suites and tests pass" succeeds_with 'ok - a weakened test fails'
+check "$page: single suites and tests pass" succeeds_with 'OK ] a_release_removes_the_label'
 
 mkdir "$work/old" && cp dlock.h "$work/old"
 borrow build/programs/tsan build/programs/tsan '--seeds 1'
