@@ -719,6 +719,61 @@ TEST(an_ask_with_a_known_owner_finds_its_lock)
     world_close_clean(world, second);
 }
 
+/* ------------------------------------------------------------------------ what is owed too long */
+
+/* A lease ends by the server's clock. Where that was set back it lasts longer than we can know:
+ * what is owed is given back all the same, as soon as the server listens. */
+TEST(what_should_have_lapsed_is_given_back)
+{
+    static const dlock_options polls = {.expiry_ms = 10000, .wait_ms = 15000, .no_queue = true};
+    for (int away = 0; away < 2; away++) { /* or it answers, and says "later" beyond the lease */
+        struct world *world = world_begin();
+        dlock_factory *factory = world_open(world, NULL);
+        dlock_lock lock;
+        hold(factory, &lock);
+        world->jump_ms = -3600000;
+        if (away) {
+            server_dies(world);
+            world_sleep(world, 20); /* so that nothing is sent, and no answer awaited */
+            assert_no(dlock_release(&lock), &lock, DLOCK_UNREACHABLE);
+            world_sleep(world, 15000);
+            server_revives(world);
+        } else {
+            world_answer(world, DLOCKI_COMMAND_RELEASE, "-LOADING x\r\n")->times = 0;
+            assert_no(dlock_release(&lock), &lock, DLOCK_UNREACHABLE);
+            world_hold(world, "other", 1000000);
+            assert_no(dlock_acquire(factory, &lock, "other", &polls), &lock, DLOCK_TIMEOUT);
+            world_delete(world, "other");
+            world->fault_count = 0;
+        }
+        works_again(factory, "k");
+        world_close_clean(world, factory);
+    }
+}
+
+/* An ask whose connection was given up, because an older command was unanswered, may be obeyed at
+ * any time. Who gives up waiting after that owes its undo no less than who did so before. */
+TEST(what_a_stopped_server_obeys_late_is_given_back)
+{
+    static const dlock_options waits = {.expiry_ms = 3000, .wait_ms = 900, .no_queue = true};
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_lock first = DLOCK_INIT;
+    dlock_lock second = DLOCK_INIT;
+    works_again(factory, "k");
+    world->stopped = true;
+    assert_true(call_acquire(factory, &first, "j", &waits));
+    world_sleep(world, 300);
+    assert_true(call_acquire(factory, &second, "k", &waits));
+    assert_false(call_finish(world, factory, &first));
+    assert_false(call_finish(world, factory, &second));
+    world_sleep(world, 3000);
+    server_goes_on(world);
+    world_sleep(world, 1500);
+    works_again(factory, "k");
+    world_close_clean(world, factory);
+}
+
 int main(void)
 {
     watchdog(120);

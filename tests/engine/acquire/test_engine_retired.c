@@ -82,7 +82,137 @@ TEST(a_hand_off_counts_while_the_command_connection_is_silent)
     crowd_close(crowd);
 }
 
+/* ---------------------------------------------------------------- what comes in after its lease */
+
+static char late_owner[DLOCKI_OWNER_LENGTH + 1];
+
+/* What is asked now arrives in eight seconds, and keeps what is asked behind it as long. Only a
+ * command that is older than the ask breaks the connection and lets that be repeated. */
+static void ask_late(struct world *world, dlock_factory *factory, dlock_lock *lock, const char *key,
+                     const dlock_options *options)
+{
+    static dlock_lock older;
+    world->latency_ms = 8000;
+    memset(&older, 0, sizeof older);
+    assert_true(call_acquire(factory, &older, "older", options));
+    world_sleep(world, 300);
+    assert_true(call_acquire(factory, lock, key, options));
+    world->latency_ms = 0;
+    memcpy(late_owner, record_of(lock)->_owner, sizeof late_owner);
+}
+
+/* The lock was asked for twice, held, and has expired. The first ask arrives only then. Its owner
+ * is retired, so it cannot bring our lock back, and its undo follows it. */
+TEST(an_ask_that_comes_in_after_the_lease_revives_nothing)
+{
+    static const dlock_options brief = {.expiry_ms = 3000};
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    works_again(factory, "k");
+    ask_late(world, factory, &lock, "k", &brief);
+    assert_true(call_finish(world, factory, &lock));
+    world_sleep(world, 4000);
+    assert_false(dlock_is_acquired(&lock));
+    works_again(factory, "k");
+    world_sleep(world, 4000);
+    assert_string_not_equal(dlock_owner(&lock), late_owner);
+    assert_string_equal(world_holder(world, "k"), "");
+    assert_no(dlock_extend(&lock, 0), &lock, DLOCK_LOST);
+    works_again(factory, "k");
+    world_close_clean(world, factory);
+}
+
+static const dlock_options waits = {.expiry_ms = 3000, .wait_ms = 60000};
+
+/* Until so many stand in line. */
+static void line_up(struct world *world, dlock_factory *factory, int count)
+{
+    while (world_ticket_count(world) < count) {
+        world_sleep(world, 1);
+        (void)call_step(world, factory);
+    }
+}
+
+/* Somebody waits for "j", so that the inbox stands, and an ask has a ticket from the first. */
+static void open_inbox(struct world *world, dlock_factory *factory, dlock_lock *listener)
+{
+    works_again(factory, "k");
+    ghost_hold(world, "j", 1000000);
+    assert_true(call_acquire(factory, listener, "j", &waits));
+    line_up(world, factory, 1);
+}
+
+static void end(struct world *world, dlock_factory *factory, dlock_lock *listener)
+{
+    ghost_release_key(world, "j");
+    assert_true(call_finish(world, factory, listener));
+    world_close_clean(world, factory);
+}
+
+/* The same if the lock is held when that ask arrives: only the listener's ticket is left. */
+TEST(an_ask_that_comes_in_after_the_lease_leaves_no_place)
+{
+    enum { RELEASES, EXTENDS, RENEWS, WAYS };
+    for (int way = RELEASES; way < WAYS; way++) {
+        const dlock_options options = {.expiry_ms = way == RENEWS ? 30000 : 3000,
+                                       .wait_ms = 60000,
+                                       .auto_renew = way == RENEWS};
+        struct world *world = world_begin();
+        dlock_factory *factory = world_open(world, NULL);
+        dlock_lock listener = DLOCK_INIT;
+        dlock_lock lock = DLOCK_INIT;
+        open_inbox(world, factory, &listener);
+        ask_late(world, factory, &lock, "k", &options);
+        assert_true(call_finish(world, factory, &lock));
+        world_sleep(world, 4000);
+        ghost_hold(world, "k", 1000000);
+        world_sleep(world, 4000);
+        assert_int_equal(world_ticket_count(world), 1);
+        if (way == RENEWS) {
+            world_sleep(world, 4000);
+            (void)call_step(world, factory);
+            assert_false(dlock_is_acquired(&lock));
+            assert_int_equal(world_ticket_count(world), 1);
+        }
+        assert_no(way == EXTENDS ? dlock_extend(&lock, 0) : dlock_release(&lock), &lock,
+                  DLOCK_LOST);
+        assert_int_equal(world_ticket_count(world), 1);
+        ghost_release(world);
+        end(world, factory, &listener);
+    }
+}
+
+/* Or the message of a hand-off comes after its lease has ended, and after the late ask. The caller
+ * must not get the old fence. */
+TEST(an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence)
+{
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_factory *others = world_open(world, NULL);
+    dlock_lock listener = DLOCK_INIT;
+    dlock_lock lock = DLOCK_INIT;
+    open_inbox(world, factory, &listener);
+    ghost_hold(world, "k", 1000000);
+    ask_late(world, factory, &lock, "k", &waits);
+    line_up(world, factory, 2);
+    world_sleep(world, 10);
+    world_fault(world, FAULT_DELAY, A_MESSAGE)->delay_ms = 8000;
+    ghost_release(world);
+    assert_string_equal(world_holder(world, "k"), record_of(&lock)->_owner);
+    world_sleep(world, 4000);
+    works_again(others, "k");
+    world_sleep(world, 4500);
+    assert_string_not_equal(record_of(&lock)->_owner, late_owner);
+    assert_true(call_finish(world, factory, &lock));
+    assert_int_equal(dlock_fence(&lock), world_counter(world, "k"));
+    assert_yes(dlock_release(&lock), &lock);
+    dlock_close(others);
+    end(world, factory, &listener);
+}
+
 int main(void)
 {
+    watchdog(120);
     return run_suite();
 }

@@ -110,7 +110,34 @@ TEST(what_cannot_be_asked_is_not_believed)
     }
 }
 
+/* A server runs commands that follow a WAIT when the WAIT ends, even if the client has meanwhile
+ * given up that connection and released the lock on the next one. */
+TEST(no_acquire_is_sent_while_a_wait_for_replicas_blocks)
+{
+    static const dlock_options waits = {.expiry_ms = 3000, .wait_ms = 60000};
+    static const dlock_config config = {.replicas = 1};
+    struct crowd *crowd = crowd_begin(0, LATENCY);
+    struct world *world = crowd->world;
+    struct call *calls[2];
+    world_switches(world)->replicas = 1;
+    crowd_join(crowd, &fake_kernel, &config);
+    world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_WAIT)->delay_ms = 200;
+    for (int i = 0; i < 2; i++) {
+        calls[i] = crowd_acquire(crowd, 0, i == 0 ? "j" : "k", &waits);
+        crowd_run(crowd, 50);
+    }
+    assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), 1);
+    crowd_run(crowd, 100 + 10 * LATENCY);
+    for (int i = 0; i < 2; i++) {
+        assert_yes(calls[i]->answer, &calls[i]->lock);
+        crowd_release(calls[i]);
+    }
+    crowd_run(crowd, 2 * LATENCY);
+    crowd_close(crowd);
+}
+
 int main(void)
 {
+    watchdog(120);
     return run_suite();
 }

@@ -691,6 +691,50 @@ TEST(every_hand_off_is_counted)
     }
 }
 
+/* ------------------------------------------------------ a clock that is set back behind a grant */
+
+/* The news of a hand-off comes so late that its lease is over, and somebody else has the lock. Then
+ * the server's clock is set back, so that what it says now is less than what it said then: no
+ * answer from after the grant may date it, neither to the one who waits nor to another call. */
+TEST(an_answer_from_after_a_grant_does_not_date_it)
+{
+    static const dlock_options brief = {.expiry_ms = 2000, .wait_ms = 60000};
+    static const dlock_options once = {.expiry_ms = 2000};
+    for (int other = 0; other < 2; other++) {
+        struct crowd *crowd = crowd_begin(1, LATENCY);
+        struct world *world = crowd->world;
+        struct call *call;
+        world_hold(world, "j", 1000000);
+        ghost_hold(world, "k", 1000000);
+        call = crowd_acquire(crowd, 0, "k", &brief);
+        crowd_run(crowd, 30);
+        world_fault(world, FAULT_DELAY, A_MESSAGE)->delay_ms = 3000;
+        ghost_release(world);
+        assert_string_equal(world_holder(world, "k"), record_of(&call->lock)->_owner);
+        if (other) {
+            crowd_run(crowd, 1900);
+            world->latency_ms = 1000;
+            (void)crowd_acquire(crowd, 0, "j", &once);
+            crowd_run(crowd, 1);
+            world->latency_ms = LATENCY;
+        }
+        crowd->stopped[0] = true;
+        crowd_run(crowd, other ? 200 : 2200);
+        ghost_hold(world, "k", 1000000);
+        world->jump_ms = other ? -3700 : -2800;
+        crowd_run(crowd, other ? 1000 : 0);
+        crowd->stopped[0] = false;
+        crowd_run(crowd, 2000);
+        assert_int_equal(call->told, 0);
+        ghost_release(world);
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        assert_int_equal(dlock_fence(&call->lock), world_counter(world, "k"));
+        world_delete(world, "j");
+        crowd_close(crowd);
+    }
+}
+
 int main(void)
 {
     watchdog(300);

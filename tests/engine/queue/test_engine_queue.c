@@ -685,6 +685,71 @@ TEST(a_descriptor_that_cannot_watch_is_refused_or_works)
     crowd_close(crowd);
 }
 
+/* ------------------------------------------------------------------------- a place that is left */
+
+/* A server that lets no script look who listens gives a free lock to whoever asks, though others
+ * stand before him. His own place goes with that, even if he asks for none because his inbox has
+ * just broken: when he hears of it, by another ask, nothing tells him that it would still stand. */
+TEST(who_is_let_past_the_line_leaves_no_place_in_it)
+{
+    for (int fenced = 0; fenced < 2; fenced++) {
+        const dlock_options waits = {
+            .expiry_ms = 10000, .wait_ms = DLOCK_FOREVER, .no_fence = fenced == 0};
+        struct crowd *crowd = crowd_begin(1, LATENCY);
+        struct world *world = crowd->world;
+        struct call *call;
+        ghost_hold(world, "k", 1000000);
+        ghost_line_up(world, "k", 1, 1);
+        call = crowd_acquire(crowd, 0, "k", &waits);
+        crowd_run(crowd, 30);
+        assert_int_equal(world_ticket_count(world), 2);
+        world_switches(world)->no_pubsub = true;
+        world_delete(world, "k");
+        world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_SUBSCRIBE)->delay_ms = 400;
+        world_fault(world, FAULT_DROP_REPLY, DLOCKI_COMMAND_ASK);
+        world_cut_inbox(world);
+        crowd_run(crowd, 600);
+        assert_string_equal(world_holder(world, "k"), record_of(&call->lock)->_owner);
+        assert_int_equal(call->told, 0);
+        assert_int_equal(world_ticket_count(world), 1);
+        world_switches(world)->no_pubsub = false;
+        world_cut_commands(world);
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        crowd_release(call);
+        crowd_run(crowd, 2 * LATENCY);
+        assert_yes(call->answer, &call->lock);
+        assert_string_equal(world_holder(world, "k"), "");
+        assert_int_equal(world_ticket_count(world), 0);
+        crowd_close(crowd);
+    }
+}
+
+/* An old acquire without a score reaches the new master first, and queues the waiter at the end.
+ * The waiter's next acquire carries the score from the old master, which moves it forward again. */
+TEST(a_waiter_that_was_queued_again_gets_its_earlier_place_back)
+{
+    static const dlock_options waits = {.expiry_ms = 3000, .wait_ms = 60000};
+    struct crowd *crowd = crowd_begin(1, LATENCY);
+    struct world *world = crowd->world;
+    struct call *call;
+    int64_t score;
+    ghost_hold(world, "k", 1000000);
+    call = crowd_acquire(crowd, 0, "k", &waits);
+    crowd_run(crowd, 100);
+    score = record_of(&call->lock)->_score;
+    world_helper(world, "k", "queue")->members[0].score += 2000;
+    ghost_line_up(world, "k", 1, (double)score + 1000);
+    crowd_run(crowd, 2 * DLOCKI_LOOK_MS);
+    assert_int_equal(record_of(&call->lock)->_score, score);
+    assert_int_equal(record_of(&call->lock)->_place, 1);
+    ghost_release(world);
+    crowd_finish(crowd, call);
+    crowd_release(call);
+    crowd_run(crowd, 2 * LATENCY);
+    crowd_close(crowd);
+}
+
 int main(void)
 {
     watchdog(300);
