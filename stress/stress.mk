@@ -3,10 +3,10 @@
 $(call PART,stress-program,$(call C_IN,stress/shared/program))
 $(call PART,stress-shared,$(call C_IN,stress/shared/*),relay openssl)
 
-# The stress test without its main(), which the suites in tests/stress test piece by piece.
-$(call PART,stress-mutex,$(filter-out %/mutex.c,$(call C_IN,stress/mutex stress/mutex/*)), \
+# The stress test without its program, which the suites in tests/stress test piece by piece.
+$(call PART,stress-mutex,stress/mutex/report.c $(call C_IN,stress/mutex/*), \
     stress-shared sentinel-servers node-servers)
-$(call PROGRAM,mutex,stress/mutex/mutex.c,stress-mutex)
+$(call PROGRAM,mutex,$(filter-out %/report.c,$(call C_IN,stress/mutex)),stress-mutex)
 # With --url it starts no server.
 $(call TARGET,stress,build/release/mutex $(if $(filter --url%,$(STRESS_FLAGS)),,$(NEEDS_redis)))
 stress:  ## test many processes under real faults (STRESS_FLAGS)

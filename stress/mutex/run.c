@@ -1,0 +1,123 @@
+/* Runs the processes and the faults until the time is over. */
+#include "stress/mutex/run.h"
+#include "stress/mutex/settings.h"
+#include "stress/shared/program/program.h"
+#include "stress/shared/servers/link.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+enum {
+    CALM_MS = 4000               /* without faults, at the end, or a quarter of a short run   */
+};
+
+struct run run;
+
+static uint64_t sum(const _Atomic uint64_t *numbers)
+{
+    uint64_t all = 0;
+    for (int self = 0; self < run.work.processes; self++) {
+        all += atomic_load(&numbers[self]);
+    }
+    return all;
+}
+
+/* Once a second on a terminal, else ten times in all, and each minute. */
+static void show_progress(int64_t now)
+{
+    static int64_t shown_at;
+    static uint64_t shown;
+    bool terminal = isatty(STDERR_FILENO) == 1;
+    int64_t rarely = settings.seconds < 600 ? settings.seconds * 100000 : 60000000;
+    int64_t period = terminal || rarely < 1000000 ? 1000000 : rarely;
+    shown_at = shown_at == 0 ? run.began : shown_at;
+    if (now - shown_at < period) {
+        return;
+    }
+    uint64_t acquired = sum(run.work.witness->acquired);
+    fprintf(stderr,
+            "%s%4" PRId64 " of %" PRId64 " s: %" PRIu64 " acquisitions, %.0f a second; %" PRIu32
+            " faults; %" PRIu64 " suspected overlaps%s",
+            terminal ? "\r" : "", (now - run.began) / 1000000, settings.seconds, acquired,
+            (double)(acquired - shown) * 1e6 / (double)(now - shown_at),
+            atomic_load(&run.fault_tape.count), sum(run.work.witness->suspicions),
+            terminal ? "  " : "\n");
+    shown_at = now;
+    shown = acquired;
+}
+
+static bool nemesis_can_go_on(void)
+{
+    const char *trouble = nemesis_trouble(run.nemesis);
+    if (trouble != NULL) {
+        clear_progress();
+        complain("%s", trouble);
+    }
+    return trouble == NULL;
+}
+
+bool is_interrupted(void)
+{
+    crew_wait(&run.crew.interrupted);
+    return run.crew.interrupted != 0;
+}
+
+enum setup setup_of_servers(void)
+{
+    if (settings.quorum > 0 || (settings.url != NULL && link_is_quorum(settings.url))) {
+        return SETUP_QUORUM;
+    }
+    return settings.cluster || run.sightings.is_cluster ? SETUP_CLUSTER : SETUP_ONE_MASTER;
+}
+
+/* Has a holder seen something that no fault excuses? */
+static bool has_violation(void)
+{
+    const struct history history = {.setup = setup_of_servers(), .replicated = run.replicated};
+    int64_t since = atomic_load(&run.work.witness->suspect_since);
+    return since != 0 && !nemesis_may_excuse(run.nemesis, &history, since);
+}
+
+/* Near its end nothing is broken any more: whatever happened before, everybody is served again. */
+bool run_processes(void)
+{
+    int64_t lasts_us = settings.seconds * 1000000;
+    int64_t calm_us = lasts_us / 4 < CALM_MS * 1000 ? lasts_us / 4 : CALM_MS * 1000;
+    bool good = true;
+    bool calm = false;
+    atomic_store(&run.work.witness->faulty, memchr(run.faults, true, FAULT_COUNT) != NULL);
+    run.began = now_us();
+    for (int self = 0; self < run.work.processes && good; self++) {
+        good = crew_start(&run.crew, self);
+    }
+    for (int64_t now = run.began;
+         good && run.crew.interrupted == 0 && !run.failed_fast && now - run.began < lasts_us &&
+         run.crew.trouble_count < TROUBLES_MAX && atomic_load(&run.work.witness->full) == 0;
+         now = now_us()) {
+        if (!calm && now - run.began >= lasts_us - calm_us) {
+            nemesis_calm(run.nemesis);
+            calm = true;
+        }
+        nemesis_step(run.nemesis, now);
+        atomic_store(&run.work.witness->faulty, nemesis_is_busy(run.nemesis, now));
+        if (atomic_load(&run.fault_tape.count) > FAULTS_ROOM - FAULTS_SPARE) {
+            atomic_store(&run.work.witness->full, 1);
+        }
+        crew_wait(&run.crew.interrupted);
+        bool replace = atomic_load(&run.work.witness->full) == 0;
+        good = crew_reap(&run.crew, replace) && nemesis_can_go_on();
+        show_progress(now);
+        run.failed_fast = settings.fail_fast && has_violation();
+    }
+    nemesis_calm(run.nemesis);
+    run.ended = now_us();
+    crew_end(&run.crew);
+    clear_progress();
+    for (int key = 0; good && key < run.work.keys; key++) {
+        if (!worker_sweep(&run.work, key, is_interrupted)) {
+            crew_trouble(&run.crew, FINDING_LITTERED, -1, key);
+        }
+    }
+    return good;
+}
