@@ -262,4 +262,9 @@ void situation_needs(const struct verdict *verdict, int situation, char *text, s
 /* When it went wrong: some kinds begin with an event at which nothing was wrong yet. */
 int64_t finding_instant(const struct finding *finding);
 
+/* For verdict_json.c. */
+extern const char *const fault_texts[];
+const char *code_name(int code);
+bool is_missed(const struct verdict *verdict, int situation);
+
 #endif /* VERDICT_H */
