@@ -2,7 +2,7 @@
  * in other ways. That excuses a late command. It does not excuse the loss of a renewed lock whose
  * lease is 4 s or more, even if the failover is stuck or aborted. */
 #include "stress/sim/faults/quorum_restart.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>

@@ -17,6 +17,8 @@
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/clients/several.h"
+#include "stress/sim/checks/excuses.h"
+#include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/sleeper.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/world/world.h"

@@ -8,7 +8,7 @@
  * They also hold for a client that stands still, is idle, or starts during the failover. */
 #include "stress/sim/world/net.h"
 #include "stress/sim/faults/quorum_restart.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
 enum { ANNOUNCES_US = 1950000 };   /* clocks drift, and the announcement has to travel */

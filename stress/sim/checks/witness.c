@@ -6,6 +6,7 @@
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/server.h"
+#include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/sleeper.h"
 #include "stress/sim/checks/usher.h"
 #include "stress/sim/checks/witness.h"

@@ -11,7 +11,8 @@
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/clients/several.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
+#include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/world/world.h"
 

@@ -5,7 +5,7 @@
  *   - A job is not skipped unless a holder has tried to finish it.
  *   - Each holder's attempt is larger than those before it, unless the server has lost data. */
 #include "stress/sim/clients/jobs.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>

@@ -3,7 +3,8 @@
  * command about a lock may reach it. */
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
+#include "stress/sim/checks/witness.h"
 #include "stress/sim/faults/announced_server.h"
 #include "stress/sim/world/world.h"
 

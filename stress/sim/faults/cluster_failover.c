@@ -2,7 +2,7 @@
  * The two then swap roles, and the commands are redirected. So the judge excuses no lock that the
  * new master lacks. If the replica does not catch up, the master goes on after 5 s. */
 #include "stress/sim/world/cluster.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
 enum {

@@ -3,7 +3,7 @@
  * client may also stand still, and then finds the warning and the replies together. */
 #include "stress/sim/clients/client.h"
 #include "stress/sim/world/net.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
 struct client *straddle_begin(struct world *world)

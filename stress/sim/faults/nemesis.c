@@ -9,6 +9,7 @@
 #include "stress/sim/faults/partial_break.h"
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/world/server.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/sleeper.h"
 #include "stress/sim/faults/announced_server.h"
 #include "stress/sim/checks/witness.h"

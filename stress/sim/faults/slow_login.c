@@ -1,7 +1,7 @@
 /* The fault "slow-login": at each address of a name, the first reply on a new connection takes
  * long, as when a proxy checks the login with another service. It comes within the timeout. */
 #include "stress/sim/world/net.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
 enum { LOGIN_LEAST_US = 200000 };

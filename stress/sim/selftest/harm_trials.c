@@ -2,7 +2,8 @@
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/server.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
+#include "stress/sim/checks/witness.h"
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/world/world.h"
 

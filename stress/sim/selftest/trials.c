@@ -12,7 +12,7 @@
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/clients/several.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/world/world.h"

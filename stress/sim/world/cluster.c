@@ -4,7 +4,8 @@
 #include "stress/sim/world/cluster.h"
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/server.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
+#include "stress/sim/checks/reconnects.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/world/world.h"
 

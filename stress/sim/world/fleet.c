@@ -5,7 +5,7 @@
 #include "stress/sim/checks/follower.h"
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/server.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
 #include <errno.h>

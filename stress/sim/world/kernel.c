@@ -10,7 +10,8 @@ static void must_hold(bool condition, const char *text);
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/reconnects.h"
+#include "stress/sim/checks/witness.h"
 #include "stress/sim/world/world.h"
 
 #include "tests/harness/record.h"

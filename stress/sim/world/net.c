@@ -1,7 +1,8 @@
 /* Connections: two directions each, in order; what is on its way may be late, cut or lost. */
 #include "stress/sim/checks/follower.h"
 #include "stress/sim/world/net.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
+#include "stress/sim/checks/reconnects.h"
 #include "stress/sim/faults/announced_server.h"
 #include "stress/sim/world/world.h"
 

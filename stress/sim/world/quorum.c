@@ -6,7 +6,7 @@
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/world/server.h"
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/world/world.h"
 

@@ -1,7 +1,7 @@
 /* The fault "lookup": some of a client's host names are slow, or cannot be found. The client must
  * not block, and has one lookup at a time for a name. A slow name excuses only its own server, and
  * a name that was found before and now fails at once excuses no holder. */
-#include "stress/sim/checks/sleeper.h"
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
 #include <stdlib.h>

@@ -1,0 +1,70 @@
+/* Records and decides whether a fault has kept a client from reaching a server. */
+#include "stress/sim/checks/excuses.h"
+#include "stress/sim/world/cluster.h"
+#include "stress/sim/world/fleet.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/quorum.h"
+#include "stress/sim/world/world.h"
+
+static void hinder_each(struct world *world, int client, int server, int64_t until, bool disturbs)
+{
+    server = world->cluster.stands ? ALL : server == OLD_MASTER ? 0 : server;
+    for (int i = 0; i < CLIENTS * MACHINES; i++) {
+        int64_t *hindered = &world->clients[i / MACHINES].hindered_until[i % MACHINES];
+        int64_t *disturbed = &world->clients[i / MACHINES].disturbed_until[i % MACHINES];
+        if ((client == ALL || client == i / MACHINES) &&
+            (server == ALL || server == i % MACHINES)) {
+            *hindered = most(*hindered, until);
+            *disturbed = disturbs ? most(*disturbed, until) : *disturbed;
+        }
+    }
+}
+
+void hinder(struct world *world, int client, int server, int64_t until)
+{
+    hinder_each(world, client, server, until, true);
+}
+
+void hinder_dial(struct world *world, int client, int server, int64_t until)
+{
+    hinder_each(world, client, server, until, false);
+}
+
+/* In a cluster, any node may be on the way to a lock. */
+static bool is_cut_off(const struct client *client, int server, int64_t since)
+{
+    const struct world *world = client->world;
+    if (client->busy > 0 || client->hindered_until[server] >= since ||
+        client->dialled_at[server][0] + SECOND >= since) {   /* it could not connect again */
+        return true;
+    }
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        if (socket->open && !socket->is_inbox && socket->client == client->number &&
+            (socket->server == server || socket->server == OLD_MASTER || world->cluster.stands) &&
+            socket->route.role != ROLE_SCOUT && !net_is_sound(socket)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A single holder needs only one key, so a moving slot is no excuse for it. Nor is a minority of a
+ * quorum. */
+bool is_troubled(const struct world *world, const struct hand *hand, int64_t since)
+{
+    if (hand->doing == ASKING && hand->client->knowledge.unproven_until > most(since, 0)) {
+        return true;   /* an unconfirmed connection only extends and releases */
+    }
+    const struct client *client = hand->client;
+    bool needs_one_key = hand->doing == HOLDING && hand->limit == 1;
+    int usable = 0;
+    if (world->quorum.need == 0) {
+        return fleet_is_short(world, client->replicas) || is_cut_off(client, hand->server, since) ||
+               (!needs_one_key && cluster_has_moved(world, hand->key, since));
+    }
+    for (int i = 0; i < world->server_count; i++) {
+        usable += quorum_can_renew(hand, i) && !is_cut_off(client, i, since);
+    }
+    return usable < world->quorum.need;
+}

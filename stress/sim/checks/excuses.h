@@ -1,0 +1,19 @@
+/* The faults that excuse a client which is late. */
+#ifndef SIM_EXCUSES_H
+#define SIM_EXCUSES_H
+
+#include "stress/sim/world/types.h"
+
+/* Until then it is no wonder if a client's questions to a server have no answer. ALL: whoever. */
+void hinder(struct world *world, int client, int server, int64_t until);
+
+/* The same, but only if it needs a new connection. */
+void hinder_dial(struct world *world, int client, int server, int64_t until);
+
+/* Has a fault kept it from asking the server since then? */
+bool is_troubled(const struct world *world, const struct hand *hand, int64_t since);
+
+/* Or the pause of a planned failover? This one is in failover_pause.c. */
+bool is_hindered(const struct world *world, const struct hand *hand, int64_t since);
+
+#endif /* SIM_EXCUSES_H */

@@ -1,0 +1,19 @@
+/* The rules for when a waiter asks again. */
+#ifndef SIM_RETRIES_H
+#define SIM_RETRIES_H
+
+#include "stress/sim/checks/witness.h"
+#include "stress/sim/world/types.h"
+
+/* Forgets all about its last wait. */
+void judge_wait_begins(struct hand *hand);
+
+/* It was told that somebody holds the lock, and its place in line; 0: none. Unless the server has
+ * `heard` of its inbox, it polls. */
+void judge_pause(struct world *world, struct server *server, struct hand *hand,
+                 const struct holders *holders, int place, bool heard);
+
+/* It asks again. */
+void judge_pace(struct world *world, struct hand *hand, const struct scene *scene, int place);
+
+#endif /* SIM_RETRIES_H */
