@@ -4,11 +4,15 @@
 
 #include "stress/sim/world/types.h"
 
+enum { HEARS_US = 1500000, SLACK_US = 100000 };
+
 /* False as soon as the library has the result, even if the program learns it later. */
 bool is_waiting(const struct hand *hand);
 
 /* Has nothing gone wrong since the call began? */
 bool all_is_well(const struct hand *hand);
+
+bool is_told_late(const struct hand *hand);
 
 /* What the server had acknowledged may be gone, or end early. */
 void judge_strike(struct world *world, struct server *server);
@@ -25,21 +29,14 @@ void judge_switch(struct world *world, struct server *server);
 /* A client has closed a connection, and goes on. */
 void judge_giver_up(struct world *world, const struct socket *socket);
 
-/* After each command about a lock, and after each turn of a client. */
-void judge_believers(struct world *world, const struct server *server, int lock);
+/* After each turn of a client. */
 void judge_client(struct client *client);
 
 /* A call has ended. */
 void judge_told(struct hand *hand, enum doing was, bool answer);
 
-/* on_lost was called. */
-void judge_lost(struct hand *hand);
-
 /* All the time, and when all are home. */
 void judge_patience(struct world *world);
 void judge_end(struct world *world);
-
-/* True: the lock may have less than half of its lease for a moment. */
-bool renewal_is_under_way(const struct hand *hand);
 
 #endif /* SIM_JUDGE_H */

@@ -3,6 +3,7 @@
 #include "stress/sim/world/cluster.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/renewal.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/server.h"

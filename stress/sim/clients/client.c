@@ -8,6 +8,7 @@
 #include "stress/sim/clients/handles.h"
 #include "stress/sim/clients/jobs.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/renewal.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/clients/several.h"

@@ -1,6 +1,7 @@
 /* Tests of the rules in names_judge.c. trials.c explains how they work. */
 #include "stress/sim/checks/follower.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/renewal.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/world/net.h"

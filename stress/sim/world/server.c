@@ -4,6 +4,7 @@
 #include "stress/sim/world/fleet.h"
 #include "stress/sim/checks/follower.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/renewal.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/faults/nemesis.h"
 #include "stress/sim/world/net.h"

@@ -10,38 +10,12 @@
  * place, and the old master goes on for a while, for who does not know. Other lives have
  * locks with several holders, a cluster, or a quorum of servers.
  *
- *   types.h    the state of the world
- *   world.c    time, chance, and the life from its beginning to its end
- *   net.c      connections: bytes on their way, and what happens to them
- *   server.c   servers: commands, clocks, data that is lost or old
- *   fleet.c    a master with its replicas and sentinels
- *   cluster.c  a cluster: slots that move, and masters that are replaced
- *   maintenance.c  when an operator does one of these:
- *   leader.c   SENTINEL FAILOVER, and the leader of any failover
- *   late_commands.c commands that are under way when it warns
- *   cluster_failover.c     CLUSTER FAILOVER
- *   rolling_restart.c  the rolling restart of a fleet or a cluster
- *   announced_server.c an unrelated server at an announced address
- *   names.h    names that move, with a list of its own files
- *   harm.h     wrong answers and slow logins, with such a list too
- *   quorum.c   independent servers, and the rules for a majority
- *   quorum_restart.c  their rolling restart
- *   partial_break.c  a break that misses some of them
- *   kernel.c   the implementation of dlock.h, and the kernel that it sees
- *   client.c   what the programs do
- *   several.c  dlock_acquire_all, and its rules
- *   adoption.c dlock_adopt, and its rules
- *   jobs.c     dlock_once_begin and dlock_once_finish, and their rules
- *   nemesis.c  what goes wrong
- *   holders.c  reads who holds a lock on a server, and who waits
- *   witness.c  what must not be on servers
- *   usher.c    whom a command may admit to a lock, and to which seat
- *   sleeper.c  who asks too late, and sleeps beside a free lock, or too often
- *   follower.c when a client must leave an old master
- *   planned_failover.c  for which clients a planned failover must lose no lock
- *   failover_pause.c    what the pause in a planned failover excuses
- *   judge.c    what must not be for clients
- *   trials.c   tests of the judge itself, with usher_trials.c and quorum_trials.c
+ *   world/     time, the network, the servers, and the kernel that dlock.h sees; types.h has the
+ *              state of the world, and world.c a life from its beginning to its end
+ *   clients/   what the programs do, with the rules for adoption, jobs and several keys
+ *   faults/    what goes wrong; nemesis.c chooses the faults
+ *   checks/    the rules; judge.c watches the clients, and witness.c the servers
+ *   selftest/  tests of the rules themselves
  *
  * Instants are the true time in microseconds since the world began, unless they say whose clock
  * they are read from. */
