@@ -1,0 +1,143 @@
+/* The state of the session's world, and its buffers. */
+#ifndef FUZZ_SESSION_WORLD_H
+#define FUZZ_SESSION_WORLD_H
+
+#include "fuzz/fuzz.h"
+
+enum {
+    SOCKETS = 16,        /* that can be open at the same time */
+    THINGS = 12,         /* descriptors of all kinds */
+    COMMANDS = 256,      /* of one socket that are not answered */
+    QUORUM = 3,          /* servers, whose ports are 1 and up */
+    OWNERS = 8192,
+    GRANTS = 8,          /* fences that are remembered of one owner */
+    DOWN_MAX = 200000,   /* bytes of the server that nobody has read */
+    FIRST_FD = 1 << 20,  /* no descriptor of ours is so large: to write to it is nothing */
+    PORT_AT = offsetof(struct sockaddr_in, sin_port),
+    SPINS = 20000
+};
+
+/* What the server is told of an owner, and what it said to him. */
+struct owner {
+    char text[DLOCKI_OWNER_LENGTH + 1];
+    int server;
+    int64_t expiry_ms;
+    int64_t ends;   /* no lease that was granted lasts longer */
+    int grants;
+    uint64_t fences[GRANTS];
+    int64_t seats[GRANTS];   /* that came with them; -1 = none */
+    int64_t holders;         /* that it asked with */
+    int releases;   /* that were sent, less the probes that got their replies */
+    bool queued;    /* it has asked with a ticket */
+    bool has_held;  /* by a reply, or by a message after it queued: its release is no probe */
+};
+
+struct sent {
+    int kind;
+    bool fenced;
+    bool plain;
+    char letter;
+    int64_t expiry_ms;
+    int64_t at;   /* when its last byte left */
+    int owner;    /* -1 = it has none */
+};
+
+struct bytes {
+    size_t from;
+    size_t to;
+    size_t room;
+    char *at;
+};
+
+struct socket {
+    int fd;   /* 0 = the slot is free */
+    int server;   /* of a quorum; else 0 */
+    bool up;
+    bool inbox;
+    char channel[DLOCKI_CHANNEL_SIZE];   /* that it has subscribed to */
+    bool lost;     /* the witness cannot read on: nothing more is granted here */
+    int ends;      /* behind what the server said: 0 nothing, 1 end of file, 2 reset */
+    int connect_errno;
+    int64_t connects_at;
+    int first;     /* of the commands: the oldest that the library has no answer to */
+    int answered;  /* the oldest that the server has not answered */
+    int count;
+    struct bytes sent;   /* by the library, and not yet a whole command */
+    struct bytes down;   /* by the server, and not yet read */
+    struct bytes read;   /* by the library, and not yet a whole reply */
+    struct sent commands[COMMANDS];   /* last: what is not in use is not cleared */
+};
+
+struct world {
+    int64_t now;
+    int64_t limit;      /* a blocked call looks up then */
+    int64_t timer_at;
+    int64_t jump_us;    /* of the server's clock */
+    int32_t connect_timeout_ms;
+    int32_t command_timeout_ms;
+    int address_count;
+    unsigned connects;  /* how the next ones go */
+    long send_room;     /* -1 = any number of bytes, -2 = sending fails */
+    unsigned passed;    /* steps go to the connection that has this many newer ones */
+    bool is_quorum;
+    bool no_random;
+    bool no_descriptors;
+    bool woken;
+    uint64_t randoms;
+    uint64_t fence;
+    int next_fd;
+    int open_fds;
+    int things[THINGS];   /* wake-up descriptors, sets, timers */
+    struct fuzz_input *blocked;   /* steps for a call that blocks; NULL: none does */
+    dlock_lock *blocked_lock;
+    bool bounded;
+    int64_t deadline;
+    int spins;
+    uint64_t connected;   /* sockets that have come up                       */
+    uint64_t places;      /* a bit for each place in a reply, modulo 64      */
+    int owner_count;
+    struct socket sockets[SOCKETS];   /* world_end clears them */
+    struct owner owners[OWNERS];   /* last: what is not in use is not cleared */
+};
+
+/* A real server behind the sockets, for the step S; only in fuzz/record.c. */
+struct recorder {
+    void (*sent)(const struct socket *socket, const void *bytes, size_t count);
+    void (*says)(struct world *world, struct fuzz_input *input);
+    void (*closed)(const struct socket *socket);
+};
+
+static const struct recorder *world_recorder;
+
+static inline int64_t session_bound_ms(const struct world *world)
+{
+    return (int64_t)world->connect_timeout_ms + world->command_timeout_ms;
+}
+
+/* -------------------------------------------------------------------------------------- bytes */
+
+static inline void bytes_put(struct bytes *bytes, const void *from, size_t count)
+{
+    if (count == 0) {
+        return;
+    }
+    if (bytes->from == bytes->to) {
+        bytes->from = 0;
+        bytes->to = 0;
+    }
+    if (count > bytes->room - bytes->to) {
+        bytes->room = 2 * (bytes->to + count);
+        bytes->at = (char *)realloc(bytes->at, bytes->room);
+        FUZZ_CHECK(bytes->at != NULL);
+    }
+    memcpy(bytes->at + bytes->to, from, count);
+    bytes->to += count;
+}
+
+static inline void bytes_free(struct bytes *bytes)
+{
+    free(bytes->at);
+    memset(bytes, 0, sizeof *bytes);
+}
+
+#endif /* FUZZ_SESSION_WORLD_H */
