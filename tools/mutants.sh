@@ -74,8 +74,8 @@ files_of() {
         protocol/error_classes.h protocol/verdicts.h protocol/messages.h' ;;
     machine) echo 'machine' ;;
     transport) echo 'base/sockets.h' ;;
-    books) echo 'factory/state.h factory/resources.h factory/lives.h factory/lists.h
-        factory/records.h factory/events.h' ;;
+    books) echo 'factory/state.h net/state.h run/state.h factory/factory.h factory/resources.h
+        factory/lives.h factory/lists.h factory/records.h factory/events.h' ;;
     debts) echo 'factory/debts.h' ;;
     calls) echo 'factory/backoff.h factory/calls.h factory/binding.h' ;;
     tls) echo 'tls' ;;

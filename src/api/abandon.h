@@ -4,7 +4,7 @@
 #include "base/threads.h"
 #include "base/system.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/lists.h"
 #include "factory/calls.h"
 #include "factory/binding.h"

@@ -11,7 +11,7 @@
 #include "protocol/keys.h"
 #include "machine/phases.h"
 #include "machine/rules.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/calls.h"
 #include "factory/binding.h"
 #include "net/send.h"

@@ -7,7 +7,7 @@
 #include "base/config.h"
 #include "base/threads.h"
 #include "base/errors.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/lists.h"
 #include "factory/binding.h"

@@ -8,7 +8,7 @@
 #include "protocol/scripts.h"
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/tokens.h"
 #include "factory/calls.h"

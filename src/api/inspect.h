@@ -5,7 +5,7 @@
 #include "base/errors.h"
 #include "protocol/commands.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "run/waits.h"
 #include "api/close.h"
 #include "api/checks.h"

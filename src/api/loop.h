@@ -3,7 +3,7 @@
 #include "base/config.h"
 #include "base/threads.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "run/waits.h"
 #include "run/callbacks.h"
 #include "run/driving.h"

@@ -9,7 +9,7 @@
 #include "base/sockets.h"
 #include "protocol/replies.h"
 #include "protocol/clients.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/lives.h"
 #include "factory/lists.h"

@@ -2,7 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/lives.h"
 
 /* What a public function asks for. */

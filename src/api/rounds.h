@@ -3,7 +3,7 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "protocol/commands.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "api/checks.h"
 #include "api/verbs.h"
 #include "api/batch.h"

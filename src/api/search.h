@@ -5,7 +5,7 @@
 #include "base/errors.h"
 #include "protocol/commands.h"
 #include "protocol/clients.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "servers/cluster/cluster.h"
 #include "api/inspect.h"

@@ -5,7 +5,7 @@
 #include "base/errors.h"
 #include "base/scan.h"
 #include "url/url.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "tls/tls.h"
 #include "servers/quorum/quorum.h"

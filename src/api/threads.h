@@ -4,7 +4,7 @@
 #include "base/kernel.h"
 #include "base/threads.h"
 #include "base/errors.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/events.h"
 #include "net/send.h"

@@ -6,7 +6,7 @@
 #include "base/errors.h"
 #include "machine/phases.h"
 #include "machine/rules.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/lives.h"
 #include "factory/tokens.h"
 #include "factory/events.h"

@@ -3,7 +3,7 @@
 #include "base/config.h"
 #include "base/numbers.h"
 #include "machine/rules.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 
 /* Sets the pause before the next connection: none if this one worked. Otherwise it grows with each

@@ -5,7 +5,7 @@
 #include "base/numbers.h"
 #include "machine/phases.h"
 #include "machine/hold.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/lives.h"
 #include "factory/lists.h"
 #include "factory/records.h"

@@ -5,7 +5,7 @@
  * a minute after the lock. A command without a time means that minute, as does a hand-off. */
 #pragma once
 #include "machine/rules.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 
 /* Values of _fence_keep_ms, other than a time from the config. */
 #define DLOCKI_KEEP_BRIEF 0

@@ -4,7 +4,7 @@
 #pragma once
 #include "base/config.h"
 #include "protocol/verdicts.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/records.h"
 #include "factory/debts.h"
 

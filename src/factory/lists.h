@@ -2,7 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 
 /* The struct that has this item at `offset`; NULL for NULL. */

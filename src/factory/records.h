@@ -4,7 +4,7 @@
 #include "base/threads.h"
 #include "base/numbers.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/lives.h"
 #include "factory/lists.h"

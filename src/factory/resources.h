@@ -7,7 +7,7 @@
 #include "base/scan.h"
 #include "base/errors.h"
 #include "url/url.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 
 static bool dlocki_is_self(const dlocki_own_thread *thread)
 {

@@ -9,7 +9,7 @@
 #include "base/config.h"
 #include "base/threads.h"
 #include "base/system.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/lives.h"
 

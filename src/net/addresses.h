@@ -2,7 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/kernel.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 
 /* Returns the index of an address in a list; `count` if it is not there. */
 static int dlocki_address_find(const dlocki_address *list, int count, const dlocki_address *address)

@@ -4,7 +4,7 @@
 #include "base/numbers.h"
 #include "url/url.h"
 #include "protocol/commands.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
 #include "net/names.h"

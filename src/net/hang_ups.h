@@ -7,7 +7,7 @@
 #include "base/config.h"
 #include "protocol/causes.h"
 #include "protocol/verdicts.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "net/link_state.h"
 

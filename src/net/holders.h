@@ -6,7 +6,7 @@
 #include "base/config.h"
 #include "base/numbers.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/lists.h"
 #include "factory/calls.h"
 

@@ -7,7 +7,7 @@
 #pragma once
 #include "base/config.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/lists.h"
 #include "net/link_state.h"

@@ -4,7 +4,7 @@
 #include "protocol/verdicts.h"
 #include "protocol/messages.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/lists.h"
 #include "factory/calls.h"
 #include "net/failure.h"

@@ -32,7 +32,7 @@
  * of the connection counts as a failure, and what the error says. */
 #pragma once
 #include "base/config.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 
 /* --- questions */

@@ -9,7 +9,7 @@
 #include "protocol/causes.h"
 #include "protocol/verdicts.h"
 #include "machine/rules.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/events.h"
 #include "factory/backoff.h"

@@ -7,7 +7,7 @@
 #include "base/numbers.h"
 #include "protocol/causes.h"
 #include "protocol/verdicts.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/backoff.h"
 #include "factory/calls.h"

@@ -4,7 +4,7 @@
 #include "base/config.h"
 #include "protocol/causes.h"
 #include "protocol/verdicts.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "net/link_state.h"
 #include "net/addresses.h"
 #include "net/flights.h"

@@ -13,7 +13,7 @@
 #include "protocol/causes.h"
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/debts.h"
 #include "net/link.h"

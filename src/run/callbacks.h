@@ -6,7 +6,7 @@
 #include "base/numbers.h"
 #include "base/errors.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/lists.h"
 #include "factory/events.h"
 #include "factory/calls.h"

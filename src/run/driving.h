@@ -6,7 +6,7 @@
 #include "base/system.h"
 #include "machine/phases.h"
 #include "machine/rules.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/tokens.h"
 #include "factory/lists.h"
 #include "factory/events.h"

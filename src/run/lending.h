@@ -9,7 +9,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/threads.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/binding.h"
 
 /* Call before `done` receives the handle. The factory of an on_lost takes precedence. */

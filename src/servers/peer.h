@@ -9,7 +9,7 @@
 #include "base/scan.h"
 #include "protocol/commands.h"
 #include "protocol/causes.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "net/flights.h"
 #include "net/failure.h"

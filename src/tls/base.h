@@ -2,7 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "url/url.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 
 #define DLOCKI_FILE_MAX (16 * 1024 * 1024)
 #define DLOCKI_TLS_FILES (DLOCKI_TLS_KEY_FILE + 1)

@@ -3,7 +3,7 @@
 #include "base/config.h"
 #include "base/errors.h"
 #include "url/url.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "tls/base.h"
 #include "tls/files.h"
 

@@ -2,7 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "url/url.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/calls.h"
 #include "tls/base.h"
 #include "tls/context.h"

@@ -4,7 +4,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/errors.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 
 #ifndef DLOCK_TLS   /* without DLOCK_TLS connections use the kernel table directly */
 

@@ -22,9 +22,13 @@ includes() (
         sed "s|:#include \"| |; s| $1/| |; s|\".*||"
 )
 
-for root in src cli; do
-    none "no file of $root/ includes a higher layer" "$(includes $root | against_layers $root)"
-done
+# The one exception: a factory embeds the structs of higher layers, so factory/factory.h may include
+# a layer's state.h. Such a file has only types and constants.
+none 'no file of src/ includes a higher layer' "$(
+    includes src | grep -vx 'factory/factory\.h [a-z]*/state\.h' | against_layers src
+)"
+none "a layer's state.h has no functions or variables" "$(grep -nE '^(static|\{)' src/*/state.h)"
+none 'no file of cli/ includes a higher layer' "$(includes cli | against_layers cli)"
 
 sed -n '/ IMPLEMENTATION \*\//,/supported configuration \*\//p' dlock.h >"$work/code"
 none 'every file of src/ is in dlock.h' "$(

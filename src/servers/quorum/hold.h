@@ -9,7 +9,7 @@
 #include "machine/phases.h"
 #include "machine/rules.h"
 #include "machine/hold.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
 #include "servers/quorum/parts.h"

@@ -11,7 +11,7 @@
 #include "base/errors.h"
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/records.h"
 #include "factory/calls.h"
 #include "net/link_state.h"

@@ -8,7 +8,7 @@
 #include "protocol/commands.h"
 #include "machine/phases.h"
 #include "machine/rules.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/lists.h"
 #include "factory/calls.h"

@@ -4,7 +4,7 @@
 #include "base/kernel.h"
 #include "url/url.h"
 #include "protocol/replies.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 
 enum dlocki_sentinel_state {
     DLOCKI_SENTINEL_FAILED,    /* it did not help, or was never asked                   */

@@ -16,7 +16,7 @@
 #include "protocol/replies.h"
 #include "protocol/verdicts.h"
 #include "machine/phases.h"
-#include "factory/state.h"
+#include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/debts.h"
 #include "factory/calls.h"
