@@ -260,7 +260,7 @@ if [ "$learn" ]; then sed 's/:[^ ]*//' "$work/listed"; else cat "$work/listed"; 
 if [ "$check" ]; then
     [ ! -f "$here/fuzz/checks.txt" ] || read_checks "$here" check >/dev/null ||
         die 'the list of make fuzz-power is wrong, see above'
-    plant && planted_compiles || die 'the text after a "+" does not compile, see above'
+    { plant && planted_compiles; } || die 'the text after a "+" does not compile, see above'
     exit 0
 fi
 
