@@ -34,9 +34,9 @@ static bool dlocki_rival_is_known(const dlocki_record *lock, const dlocki_debt *
 }
 
 /* Gives a refusal the cause LEFTOVER, if the holder may be an earlier owner of this factory. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_leftover_blame(const dlocki_node *node,
-                                                                     const dlocki_record *lock,
-                                                                     dlocki_verdict *refusal)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_leftover_blame(const dlocki_node *node,
+                                                           const dlocki_record *lock,
+                                                           dlocki_verdict *refusal)
 {
     DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
         if (dlocki_debt_may_hold(node, debt) && dlocki_debt_has_key(debt, lock) &&

@@ -57,8 +57,8 @@ static unsigned dlocki_lose(dlocki_record *lock, const dlocki_event *in)
 
 /* The server may have restarted without the lock, so the next renewal is brought forward. A command
  * that is under way takes its place, unless it fails. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) unsigned dlocki_disconnected(dlocki_record *lock,
-                                                                       const dlocki_event *in)
+static DLOCKI_ATTRIBUTE((cold)) unsigned dlocki_disconnected(dlocki_record *lock,
+                                                             const dlocki_event *in)
 {
     int64_t at = dlocki_plus(in->now, in->delay_ms);
     if (!lock->_options.auto_renew) {
@@ -125,8 +125,7 @@ static void dlocki_lengthen(dlocki_record *lock, int64_t begins)
 }
 
 /* After a begin or a finish has succeeded: which attempt must later extends keep? */
-static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_attempt_note(dlocki_record *lock,
-                                                                   const dlocki_job *job)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_attempt_note(dlocki_record *lock, const dlocki_job *job)
 {
     if (job->attempt > 0) {
         (void)snprintf(lock->_attempt_id, sizeof lock->_attempt_id, "%s", job->id);

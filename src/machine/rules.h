@@ -51,9 +51,8 @@ static int64_t dlocki_adoption_span(const dlocki_record *lock)
     return lock->_lease_ms + DLOCKI_FENCE_BRIEF_MS;
 }
 
-/* The job of the call, or else the attempt whose record must last as long as the lock.
- * If this were inlined, it would make an acquire and a release slower. */
-static DLOCKI_ATTRIBUTE((noinline)) const dlocki_job *dlocki_job_carried(const dlocki_record *lock)
+/* The job of the call, or else the attempt whose record must last as long as the lock. */
+static const dlocki_job *dlocki_job_carried(const dlocki_record *lock)
 {
     if (lock->_phase == DLOCKI_PHASE_EXTEND && lock->_subject.job != NULL) {
         return lock->_subject.job;

@@ -130,7 +130,7 @@ static void dlocki_link_ask_id(dlocki_link *link)
 
 /* Tells operators who this is. Some proxies hang up on that, so it is not part of the handshake: a
  * connection is named when it has worked for a lock, and a hang-up then costs only a reconnect. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_link_name(dlocki_link *link)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_link_name(dlocki_link *link)
 {
     dlocki_node *node = link->node;
     node->refuses_login = node->refuses_login && dlocki_was_refused(link);

@@ -81,7 +81,7 @@ static int64_t dlocki_round_plan(int64_t *at, int64_t now, int64_t pause_ms)
 }
 
 /* A connection that worked has ended, and not because it has moved. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_recheck_plan(dlocki_link *link)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_recheck_plan(dlocki_link *link)
 {
     dlocki_node *node = link->node;
     if (node->listeners == 0) {

@@ -54,7 +54,7 @@ static void dlocki_node_forget_id(dlocki_node *node)
     }
 }
 
-static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_id_replace(dlock_factory *factory)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_id_replace(dlock_factory *factory)
 {
     if (!dlocki_id_may_change(factory) || !dlocki_id_draw(factory)) {
         return;

@@ -84,9 +84,8 @@ static bool dlocki_acks_await(dlocki_node *node, const dlocki_flight *flight,
 
 /* A command has failed for want of replicas. In a planned failover they are about to join the new
  * master, so the pause goes on for a moment. False: there is no such failover. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) bool dlocki_pause_resume(dlocki_node *node,
-                                                                   dlocki_record *lock,
-                                                                   const dlocki_verdict *failure)
+static DLOCKI_ATTRIBUTE((cold)) bool dlocki_pause_resume(dlocki_node *node, dlocki_record *lock,
+                                                         const dlocki_verdict *failure)
 {
     if (!dlocki_pause_repeat(&node->pause, node->factory->now)) {
         return false;

@@ -327,7 +327,7 @@ static int64_t dlocki_call_waits_until(const dlocki_record *lock, int64_t step_a
 
 /* In a program that seldom calls, nothing drives the scout between two calls. So its calls wait
  * while the scout gets on promptly, and after 30 s also for a slow one. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) bool dlocki_scout_holds_up(const dlocki_node *node)
+static DLOCKI_ATTRIBUTE((cold)) bool dlocki_scout_holds_up(const dlocki_node *node)
 {
     const dlocki_link *link = &node->link;
     const dlocki_link *scout = node->scout;

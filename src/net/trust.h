@@ -83,9 +83,8 @@ static void dlocki_run_id_note(dlocki_node *node, const char *id)
 }
 
 /* A server that keeps its id to itself is not asked again. */
-static DLOCKI_ATTRIBUTE((cold,
-                         noinline)) void dlocki_identity_replied(dlocki_node *node,
-                                                                 const dlocki_verdict *verdict)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_identity_replied(dlocki_node *node,
+                                                             const dlocki_verdict *verdict)
 {
     const dlocki_link *link = &node->link;
     const char *id = dlocki_run_id_in(node->identity.bytes);
@@ -102,8 +101,8 @@ static DLOCKI_ATTRIBUTE((cold,
 
 /* Turns a reply about a lock into "try later", unless it confirms the connection, or only asks for
  * the script or another address. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_reply_mistrust(dlocki_link *link,
-                                                                     dlocki_verdict *verdict)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_reply_mistrust(dlocki_link *link,
+                                                           dlocki_verdict *verdict)
 {
     bool has_our_owner = verdict->kind == DLOCKI_VERDICT_GRANTED ||   /* no ask is sent here */
                          (verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->flags != 0);

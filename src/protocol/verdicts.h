@@ -191,9 +191,8 @@ static bool dlocki_asks(int kind)
 }
 
 /* Any reply but an error is fine. Error texts that speak of locks get a general replacement. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_judge_query(int kind,
-                                                                  const dlocki_reply *reply,
-                                                                  dlocki_verdict *verdict)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_judge_query(int kind, const dlocki_reply *reply,
+                                                        dlocki_verdict *verdict)
 {
     verdict->kind = DLOCKI_VERDICT_FINE;
     if (reply->type == REDIS_REPLY_ERROR && kind == DLOCKI_COMMAND_LIST) {   /* it is about locks */

@@ -184,7 +184,7 @@ static void dlocki_sentinels_spread(dlocki_node *node, const dlocki_place *place
 }
 
 /* Brings the sentinels in line with the last answers for the names of the URL. */
-static DLOCKI_ATTRIBUTE((cold, noinline)) void dlocki_sentinels_update(dlocki_node *node)
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_sentinels_update(dlocki_node *node)
 {
     const dlocki_url *url = node->url;
     node->sentinels->is_outdated = false;
