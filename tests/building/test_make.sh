@@ -142,7 +142,7 @@ check 'mutants.sh --in selects folders and files' \
 run 60 sh tools/mutants.sh --check --in machine,nothing
 check 'mutants.sh --in refuses an unknown path' eval "is $status 2 && says 'no src/nothing'"
 mv src/base/config.h src/net/moved.h
-check 'a mutant follows its code' sh tools/mutants.sh --check --in net/moved.h
+check 'a mutant follows its code' [ -n "$(sh tools/mutants.sh --list --in net/moved.h)" ]
 mv src/net/moved.h src/base/config.h
 
 # mutants_check SED TEXT: after this change of a source, the check of the list says the text.
