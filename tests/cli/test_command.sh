@@ -103,7 +103,7 @@ check '-u goes before both' is "$status" 0
 run 20 "$dlock" -u "unix://$missing_socket" "$key" true
 check 'no server there: status 69' is "$status" 69
 check 'no server there: says so' \
-    says_only "dlock: The server at $missing_socket cannot be found."
+    says_only "dlock: The server at $missing_socket cannot be found. No socket has that path."
 run 20 "$dlock" -u "rediss://127.0.0.1:$closed_port" "$key" true
 check 'no server there, with TLS: the same status' is "$status" 69
 

@@ -84,6 +84,16 @@ TEST(keys_and_labels_are_taken_as_they_are)
     }
 }
 
+TEST(the_error_for_a_lease_of_zero_does_not_advise_zero)
+{
+    const dlock::factory locks = s.open();
+    const dlock::lock refused = locks.acquire("k", dlock::options().expiry(ms(0)));
+    CHECK(mentions(refused.why(), "must be 3 ms to 30 days"));
+
+    dlock::lock held = locks.acquire("k");
+    CHECK(!held.extend(ms(0)) && mentions(held.why(), "must be 3 ms to 30 days"));
+}
+
 TEST(no_duration_turns_into_a_default_or_into_forever)
 {
     const dlock::factory locks = s.open();
