@@ -20,7 +20,10 @@ borrow build/release/dlock build/debug/dlock
 # CI runs `make test` just before this script, so here make only prints its steps.
 # shellcheck disable=SC2016 # backticks of Markdown
 typed "$(sed -n '/^```sh$/,/^```$/p' README.md | sed '/^```/d; s/^make test/& -n/')"
-check 'README.md: the demo runs, and dlock is installed' is_installed "$work/root/usr/local"
+check 'README.md: the demo runs' is "$status" 0
+# shellcheck disable=SC2016 # backticks of Markdown
+typed "$(sed -n 's/.*`\(sudo make [^`]*\)`.*/\1/p' README.md)"
+check 'README.md: dlock is installed' is_installed "$work/root/usr/local"
 rm -rf "$work/root"
 
 typed "$(block docs/building.md 'sudo make install')"

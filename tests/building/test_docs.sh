@@ -164,12 +164,12 @@ check 'the pages have blocks of code' [ $blocks -gt 2 ]
 
 # The commands that README.md gives, word by word, with the real header.
 mkdir "$work/first"
-cp "$work/README-1.c" "$work/first/program.c" && cp dlock.h "$work/first"
+cp "$work/README-2.c" "$work/first/program.c" && cp dlock.h "$work/first"
 run 200 env -C "$work/first" sh -ec "$(block README.md 'cc ')"
-check "README.md's commands compile its first block without a message, and run it" \
+check "README.md's commands compile its C program without a message, and run it" \
     is "$status $(wc -l <"$out")" '0 1'
-check 'the first program of README.md acquires' says 'acquired, fence 1'
-for first in README-1 preamble-1; do
+check 'the C program of README.md acquires' says 'acquired, fence 1'
+for first in README-2 preamble-1; do
     sed "s|unix://$socket|redis://127.0.0.1:port|" "$work/$first.c" >"$work/wrong.c"
     compiles "$first, with a wrong URL," "$work/wrong.c"
     run 20 "$work/wrong.c.program"
@@ -225,7 +225,7 @@ shown() { # LANGUAGE [PAGE]: the block of code in this language
 shown cmake >"$work/user/CMakeLists.txt"
 shown meson >"$work/user/meson.build"
 shown ini >"$work/user/subprojects/dlock.wrap"
-cp "$work/README-1.c" "$work/user/program.c"
+cp "$work/README-2.c" "$work/user/program.c"
 run 200 sh -ec "cd '$work/user'; cmake -S . -B by_cmake; cmake --build by_cmake; by_cmake/program"
 check "$building: CMake fetches dlock and builds a program" says 'acquired, fence 1'
 run 200 sh -ec "cd '$work/user'; meson setup by_meson; meson compile -C by_meson; by_meson/program"
@@ -365,6 +365,8 @@ provide_command
 looked_at() { sed -n 's/^ *\(ok\|warning\|problem\)  *\(.\{12\}\).*/\2/p' "$@"; }
 same 'docs/command.md has what dlock doctor looks at' \
     "$(dlock -u "unix://$socket" doctor | looked_at)" "$(looked_at docs/command.md)"
+run 60 sh -ec "$(block README.md 'dlock -u' | sed "s|redis://[^ ]*|unix://$socket|")"
+same 'README.md: the command runs its job' "$status $(cat "$out")" '0 one process at a time'
 run 60 sh -ec "$(cat "$work/command-1.sh")"
 check 'docs/command.md: the lines for a shell end well' is "$status" 0
 check 'docs/command.md: both commands ran' is "$(grep -c . "$out")" 2

@@ -51,9 +51,9 @@ END
 mv "$work/guide-7.c" "$work/hang_up.h" # it has functions of its own
 for sample in "$work"/guide-*.c; do
     {
-        sed '/dlock_options/,$d' "$work/README-1.c"
+        sed '/dlock_options/,$d' "$work/README-2.c"
         cat "$sample"
-        sed -n '/dlock_close/,$p' "$work/README-1.c"
+        sed -n '/dlock_close/,$p' "$work/README-2.c"
     } >"$work/whole"
     mv "$work/whole" "$sample"
     compiles "${sample##*/}" "$sample" "-include $work/work.h"

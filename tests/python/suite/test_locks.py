@@ -19,6 +19,12 @@ def test_the_samples_of_the_manual(server, tmp_path):
     assert server.run(code.replace("/run/secrets", str(tmp_path))) == ""
 
 
+def test_the_sample_of_the_readme(server):
+    code = samples("README.md", "# dlock", "## Whole programs")
+    assert "acquire" in code
+    assert server.run(code.replace("redis://127.0.0.1:6379", server.url)) == ""
+
+
 def test_one_holder_at_a_time(locks):
     with locks.acquire("k\0é") as lock, pickle.loads(pickle.dumps(locks)) as others:
         assert lock.held and others.locked("k\0é") and not others.locked("k")
