@@ -3,6 +3,12 @@
 WAITING
     retry_count limits the attempts, and wait_ms limits the time. With both, the first limit reached
     ends the call. With neither, dlock_acquire() makes one attempt.
+    A busy lock gives TIMEOUT if wait_ms has ended the call, and otherwise BUSY.
+
+    wait_ms also cuts off the first attempt. If no reply has come by then, the call fails with
+    UNREACHABLE, even on a free lock. With fail_open it succeeds, although the server is healthy and
+    another client may hold the lock. So allow for a new connection, its login and a round trip.
+    DLOCK_FOREVER is -1, so replace a negative `deadline - now` with 0.
 
     If the lock is busy and the options allow waiting, the call joins the queue and waits for a
     hand-off. It keeps its place if its connection breaks. Messages can be lost, holders can crash

@@ -33,7 +33,11 @@ extract() {
 
 compiler() { # of a file
     case $1 in
-    *.cc) echo "${CXX:-g++} -std=gnu++17" ;;
+    *.cc)
+        standard=17
+        ! grep -q 'std::stop_source' "$1" || standard=20
+        echo "${CXX:-g++} -std=gnu++$standard"
+        ;;
     *) echo "${CC:-cc}" ;;
     esac
 }

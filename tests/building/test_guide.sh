@@ -15,7 +15,7 @@ export work socket
 same 'the page has the samples that this script runs' \
     "$(printf '%s\n' "$work"/guide-* | sed 's/.*guide-//' | LC_ALL=C sort | xargs)" \
     "1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh 4.sql 5.c 5.sh \
-6.c 6.sh 7.c 7.sh 8.c 8.sh"
+6.c 6.sh 7.c 7.sh 8.c 8.sh 9.c"
 
 # The first sample sets DLOCK_URL. The redis-cli of the samples reaches the same server.
 unset DLOCK_URL REDIS_URL
@@ -48,7 +48,7 @@ static void work(unsigned long long fence)
     }
 }
 END
-mv "$work/guide-7.c" "$work/hang_up.h" # it has functions of its own
+mv "$work/guide-8.c" "$work/hang_up.h" # it has functions of its own
 for sample in "$work"/guide-*.c; do
     {
         sed '/dlock_options/,$d' "$work/README-2.c"
@@ -121,6 +121,26 @@ rm "$work/holder.busy"
 check 'waiting: all end well' eval "ends_well $holder && ends_well $program && ends_well $pid"
 same 'waiting: they work in order of arrival' "$(workers)" 'holder program command'
 
+variant() { # NAME SAMPLE SED: compiles the sample after this change, as NAME.c.program
+    sed "$3" "$work/$2" >"$work/$1.c"
+    compiles "$2, $1," "$work/$1.c" "-include $work/work.h"
+}
+variant impatient guide-2.c 's/wait_ms = 60000/wait_ms = 2000/'
+run 60 dlock lock:deploy "$work/impatient.c.program"
+check 'waiting: a lock that stays busy gives TIMEOUT' says 'still busy'
+
+# --- retries
+
+new_scene
+run 60 env NAME=one "$work/guide-3.c.program"
+same 'retries: a free lock is acquired' "$status $(workers)" '0 one'
+run 60 dlock lock:report env NAME=two "$work/guide-3.c.program"
+check 'retries: a busy lock is tried three times' says '3 attempts'
+variant cancelled guide-3.c 's/^dlock_lock lock/dlock_token_cancel(\&stop); &/'
+run 60 env NAME=three "$work/cancelled.c.program"
+check 'retries: the token cancels the call' says cancelled
+same 'retries: neither of them works' "$(workers)" one
+
 # --- long work
 
 is_renewed() { # KEY: it has more time left than at the last look
@@ -130,7 +150,7 @@ is_renewed() { # KEY: it has more time left than at the last look
 }
 new_scene
 touch "$work/importer.busy"
-spawn importer ./guide-3.c.program
+spawn importer ./guide-4.c.program
 check 'long work: it begins' until_true 60 have_worked importer
 left=0
 check 'long work: the lease is renewed during a step' until_true 30 is_renewed lock:import
@@ -282,13 +302,13 @@ same 'once: a failed job is taken over, and servers start only after it' \
     "$(xargs <"$work/steps")" 'failing1 second2 serving serving'
 new_scene
 touch "$work/crashing.busy"
-spawn crashing ./guide-4.c.program
+spawn crashing ./guide-5.c.program
 check 'once in C: the first process works' until_true 60 have_worked crashing
 crash "$pid"
 rm "$work/crashing.busy"
 redis del lock:migrate >/dev/null # as the end of its lease would
 for host in second late; do
-    run 60 env NAME=$host "$work/guide-4.c.program"
+    run 60 env NAME=$host "$work/guide-5.c.program"
 done
 same 'once in C: the second takes over, and the third skips the job' \
     "$status $(workers)$(cat "$out")" '0 crashing second'
@@ -349,10 +369,10 @@ same 'man: the line of shell runs' "$status $(xargs <"$work/all.txt")" '0 a b'
 
 new_scene
 touch "$work/a.busy" "$work/b.busy"
-spawn a ./guide-5.c.program
+spawn a ./guide-6.c.program
 check 'a leader: the first process leads' until_true 60 have_worked a
 first=$pid
-spawn b ./guide-5.c.program
+spawn b ./guide-6.c.program
 check 'a leader: the second waits' until_true 60 has_waiters lock:leader 1
 left=0
 check 'a leader: the lease is renewed' until_true 30 is_renewed lock:leader
@@ -457,7 +477,7 @@ exec "$work/bin/redis-cli" "$@"
 END
 run 60 env PATH="$work/losing:$PATH" sh -e "$work/guide-4.sh"
 same 'if held: it writes nothing after a loss' "$(grep -c ^LOST "$out") $(redis get balance)" '1 20'
-run 60 "$work/guide-6.c.program"
+run 60 "$work/guide-7.c.program"
 same 'if held: the program writes' "$status $(cat "$out") $(redis get balance)" '0 OK 0'
 
 # --- a prefix
@@ -534,6 +554,7 @@ int main(void)
     await_state(factory, true, 1);
     struct client *patient = connect_client(factory);
     await_state(factory, true, 2);
+    on_request(factory, patient, KEY);
 
     on_hang_up(impatient);
     await_state(factory, true, 1);
@@ -549,7 +570,7 @@ check 'hanging up: compiles' "${CC:-cc}" -I. -Wall -Wextra -Werror \
     -o "$work/hang_up" "$work/hang_up.c" "$work/dlock.o" -lhiredis -lpthread
 run 60 env MALLOC_PERTURB_=165 "$work/hang_up"
 same 'hanging up: a waiter leaves the queue, and a holder releases' "$status $(xargs <"$out")" \
-    '0 acquired acquired'
+    '0 acquired still waiting acquired'
 
 # --- a daemon
 
@@ -558,14 +579,14 @@ echo $PPID >"$work/daemon.pid"
 exec "$work/step"
 END
 new_scene
-run 60 env NAME=first WORK="$work/resident" "$work/guide-8.c.program"
+run 60 env NAME=first WORK="$work/resident" "$work/guide-9.c.program"
 check 'a daemon: the first start returns, and its child works' \
     eval "is $status 0 && until_true 60 have_worked first"
 daemon=$(cat "$work/daemon.pid")
 children="$children $daemon"
 left=0
 check 'a daemon: the child renews the lease' until_true 30 is_renewed lock:daemon
-run 60 env NAME=second "$work/guide-8.c.program"
+run 60 env NAME=second "$work/guide-9.c.program"
 check 'a daemon: a second start is refused' eval "is $status 1 && says 'Another client'"
 run 60 dlock break lock:daemon
 check 'a daemon: it ends with its lock' until_true 60 has_exited "$daemon"
@@ -573,7 +594,7 @@ forget "$daemon"
 
 # --- a user's own test
 
-for program in 1:order 3:import; do
+for program in 1:order 4:import; do
     sed 's/"unix:[^"]*"/getenv("DLOCK_URL")/' "$work/guide-${program%:*}.c" >"$work/own.c"
     compiles "${program#*:}, with DLOCK_URL," "$work/own.c" "-include $work/work.h"
     mv "$work/own.c.program" "$work/${program#*:}"
