@@ -405,7 +405,7 @@ done
 names=$(
     sed -n 's/^DLOCK_DEF .*[ *]\(dlock_[a-z_]*\)(.*/\1(/p; s/^#define \(DLOCK_[A-Z_]*\).*/\1/p
         s/^typedef .*[ *]\(dlock_[a-z]*\)[;(].*/\1/p; s/^    \(DLOCK_[A-Z_]*\)[ (].*/\1/p' \
-        "$work/public.h" | grep -vE '^DLOCK_(H|CODE|EVENT|DEFAULT_.*)$'
+        "$work/public.h" | grep -vE '^DLOCK_(H|CODE|EVENT|DEFAULT_.*|CXX_NODISCARD)$'
     sed -n '/^#define DLOCK_CODES/,/^$/s/^    X(\([A-Z]*\),.*/DLOCK_\1/p
         /^#define DLOCK_EVENTS/,/^$/s/^    X(\([A-Z_]*\),.*/DLOCK_EVENT_\1/p' "$work/public.h"
 )
