@@ -200,7 +200,7 @@ for kind in accepted:0 refused:1; do
     done <"$work/strings"
 done
 
-sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md docs/containers.md >"$work/strings"
+sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md >"$work/strings"
 # shellcheck disable=SC2016 # backticks of Markdown
 sed -n 's/.* | `\(redis.*\)` |$/\1/p' docs/containers.md >>"$work/strings"
 sed -n 's/^    \(rediss*+\)/\1/p' $reference docs/operations.md >>"$work/strings"
@@ -382,10 +382,6 @@ check 'docs/holders.md: the command gets a seat' says 'training on GPU 0'
 
 same "README.md has the header's version" "$version" \
     "$(sed -n 's/^This is version \([0-9.]*[0-9]\).*/\1/p' README.md)"
-
-stated=$(tr '\n' ' ' <README.md | sed -n 's/.*The header has about \([0-9]*\),\([0-9]*\).*/\1\2/p')
-error=$(($(wc -l <dlock.h) - ${stated:-0}))
-check "README.md has the header's size" [ "${error#-}" -lt 500 ]
 
 # The structs that users fill in or read have a table in the reference, with the same members.
 sed '/^#endif .* DLOCK_H /q' dlock.h >"$work/public.h"

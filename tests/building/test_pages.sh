@@ -1,5 +1,5 @@
 #!/bin/sh
-# Checks the text of all pages: links, samples, the README's figures, and the command's tables.
+# Checks the text of all pages: links, samples, and the facts that stand in two places.
 # It builds nothing, so it is quick to run after each change to a page.
 # shellcheck disable=SC2016 # backticks of Markdown
 
@@ -133,6 +133,39 @@ server_ratio() { table '^## What the server pays' | cell "$1" 4; }
 claims 'server time for one caller' "needs $(server_ratio 'one caller') times as much"
 claims 'server time in a pipeline' "[$(server_ratio '100 keys') times in a pipeline]"
 
+as_one_line() { tr -s '\n ' ' ' <"$1"; }
+header_size=$(as_one_line docs/performance.md | grep -o 'has about [0-9,]* lines ([0-9.]* MB)')
+claims 'size of the header' "The header ${header_size:-has a size}"
+error=$(($(wc -l <dlock.h) - $(echo "${header_size%%(*}" | tr -cd 0-9) + 0))
+check "docs/performance.md has the header's lines" [ "${error#-}" -lt 500 ]
+same_set "docs/performance.md has the header's bytes" "${header_size#*(}" \
+    "$(wc -c <dlock.h | awk '{ printf "%.1f MB)", $1 / 1e6 }')"
+
+# --- the header's rules and the pages
+
+during_a_call() { # FILE: the functions that it allows during another call
+    as_one_line "$1" | grep -o "Even during another thread's call[^.]*" | grep -o 'dlock_[a-z_]*'
+}
+same_set 'the header and docs/threads.md allow the same calls during another call' \
+    "$(during_a_call src/details.h)" "$(during_a_call docs/threads.md)"
+
+# Prints each page that a section ends with, and the functions, options and macros of that section.
+names_of_sections() {
+    awk '/^[A-Z][A-Z]/ { text = "" }
+        { text = text " " $0 }
+        match($0, /docs\/[a-z-]+\.md/) {
+            page = substr($0, RSTART, RLENGTH)
+            for (i = split(text, words, /[^A-Za-z_]+/); i > 0; i--) {
+                if (words[i] ~ /_/) print page, words[i]
+            }
+        }' src/details.h | sort -u
+}
+none "the pages have each name of the header's rules" "$(
+    names_of_sections | while read -r page name; do
+        grep -qw -- "$name" "$page" || echo "$page lacks $name"
+    done
+)"
+
 # --- the command's tables and its man page
 
 # Both print one line for each entry: its names, a tab, and its text.
@@ -177,6 +210,13 @@ compare OPTIONS option
 compare ENVIRONMENT '`dlock` reads'
 compare DESCRIPTION 'your command gets'
 compare 'EXIT STATUS' status
+
+outage() { # FILE: the share of the lease, and the seconds, that a job survives
+    as_one_line "$1" | grep -oE 'outage of [a-z ]*[0-9]+ ?%|the defaults, that is [0-9]+' |
+        grep -oE '[0-9]+'
+}
+same_set 'the man page and docs/renewal.md let a job survive the same outage' \
+    "$(outage cli/share/dlock.1)" "$(outage docs/renewal.md)"
 
 # --- the man page and the code
 
