@@ -3,7 +3,7 @@
 WHAT IT IS
     A lock that works across machines, in one header. The lock is a key on a Redis (6.2 or later) or
     Valkey server. Only its holder can release it, and it expires if the holder crashes. Waiters are
-    served in order, and each acquire gets a fence: a number that only grows.
+    served in order, and each exclusive acquire gets a fence, a number that grows.
 
 USE IT
     Define DLOCK_IMPLEMENTATION before the include, in one C or C++ file of your program:
@@ -38,7 +38,7 @@ USE IT
 
     In other files, include the header without DLOCK_IMPLEMENTATION. You need gcc or clang, and at
     least C99 or C++11. For systems other than Linux, see LIMITS OF THIS VERSION. Link with
-    -lhiredis (0.14.1 or later) -lpthread. With -std=c99, c11 or c17, the implementation file must
+    -lhiredis (0.14.1 or later) -lpthread. With a strict -std=cNN, the implementation file must
     include dlock.h before any other header. Only that file needs the hiredis headers. For TLS,
     compile that file with -DDLOCK_TLS, and link with -lssl -lcrypto (OpenSSL 1.1.1 or later).
 
@@ -49,8 +49,9 @@ WHAT IT GUARANTEES
        Clients that set options.holders share a lock up to that number.
     2. Only the holder can release a lock. dlock_release() returns true if the lock was still held
        and this call released it. It never touches another client's lock.
-    3. A busy lock (BUSY) and an unreachable server (UNREACHABLE) are different errors. If the reply
-       to an acquire is lost, a later call or dlock_close() releases the lock, or else it expires.
+    3. A busy lock (BUSY, or TIMEOUT after wait_ms) and an unreachable server (UNREACHABLE) are
+       different errors. If the reply to an acquire is lost, a later call or dlock_close() releases
+       the lock, or else it expires.
     4. A release hands the lock to the waiter that joined the queue first. That waiter must still be
        connected, and the server must allow SUBSCRIBE, PUBLISH and PUBSUB NUMSUB.
 
@@ -95,9 +96,8 @@ MACROS                       (define before the include)
                              (default: 64, at least 2)
 
 LIMITS OF THIS VERSION
-    For Windows the code has run under Wine only, and was never built with Microsoft's compiler.
-    Link with -lws2_32 -lbcrypt there. dlock_fd() is a socket, and starts a thread.
-    For macOS and FreeBSD the code is cross-compiled, but has not run there.
+    dlock is tested on Linux, with Redis 7.0 and later, and with Valkey. docs/building.md says how
+    far Windows, macOS and FreeBSD are tested. On Windows, link with -lws2_32 -lbcrypt.
 
 CONTENTS
     Each function is described at its declaration, after this comment. These sections follow:

@@ -218,9 +218,10 @@ tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/repository"
 git -C "$work/repository" init -q -b given
 git -C "$work/repository" add -A
 git -C "$work/repository" -c user.name=tests -c user.email= -c commit.gpgsign=false commit -qm it
+commit=$(git -C "$work/repository" rev-parse HEAD)
 shown() { # LANGUAGE [PAGE]: the block of code in this language
     sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "${2:-$building}" | sed "/^\`\`\`/d
-        s|<url>|file://$work/repository|; s|<tag>|given|"
+        s|<url>|file://$work/repository|; s|<commit>|$commit|"
 }
 shown cmake >"$work/user/CMakeLists.txt"
 shown meson >"$work/user/meson.build"
