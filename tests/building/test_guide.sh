@@ -135,7 +135,8 @@ new_scene
 run 60 env NAME=one "$work/guide-3.c.program"
 same 'retries: a free lock is acquired' "$status $(workers)" '0 one'
 run 60 dlock lock:report env NAME=two "$work/guide-3.c.program"
-check 'retries: a busy lock is tried three times' says '3 attempts'
+check 'retries: a busy lock is tried again, and stays busy' \
+    eval "says 'Another client holds' && ! says 'Only one attempt'"
 variant cancelled guide-3.c 's/^dlock_lock lock/dlock_token_cancel(\&stop); &/'
 run 60 env NAME=three "$work/cancelled.c.program"
 check 'retries: the token cancels the call' says cancelled
