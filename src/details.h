@@ -1,19 +1,19 @@
 /* The main rules that apply to several functions. The top of dlock.h has the guarantees and the
-   terms. Each section names the page of the manual that has the details.
+   terms. The pages of the manual that are named below have the details.
 
 WAITING
     retry_count limits the attempts, and wait_ms limits the time. With both, the first limit reached
-    ends the call. With neither, dlock_acquire() makes one attempt.
-    A busy lock gives TIMEOUT if wait_ms has ended the call, and otherwise BUSY.
+    ends the call. With neither, dlock_acquire() makes one attempt. A busy lock gives TIMEOUT if
+    wait_ms has ended the call, and otherwise BUSY.
 
     wait_ms also cuts off the first attempt. If no reply has come by then, the call fails with
     UNREACHABLE, even on a free lock. With fail_open it succeeds, although the server is healthy and
     another client may hold the lock. So allow for a new connection, its login and a round trip.
     DLOCK_FOREVER is -1, so replace a negative `deadline - now` with 0.
 
-    A call that may wait joins the queue, and keeps its place if its connection breaks. It polls
-    too with retry_count or retry_delay_ms, or while another library holds the lock. With no_queue
-    it only polls. Each poll counts as an attempt.
+    A call that may wait joins the queue, and keeps its place if its connection breaks. It also
+    polls if retry_count is above 0, if retry_delay_ms is set, or while another library holds the
+    lock. With no_queue it only polls. Each poll counts as an attempt.
 
     With fail_open, an acquire succeeds without a lock if the server does not reply, accepts no
     connection, or is not ready. Other clients are then not excluded. It does not apply to a
