@@ -19,7 +19,7 @@
  *     > "      what the library must have done by now: see fuzz/wire/transcript.h
  *     # TEXT   a comment
  *     1!       the server closes that connection
- *     !silent  !refused  !full  !unknown  !broken         the network fails: see dialogue_outage
+ *     !silent  !refused  !full  !unknown  !broken  !hanging   a failure: see dialogue_outage
  *     !        it works again
  *     &        each name gets another address, and from now on lookups run in the background
  *     *3       the third allocation from now fails
@@ -62,7 +62,8 @@ enum dialogue_outage {
     DIALOGUE_REFUSED = 'r',   /* each server refuses it         */
     DIALOGUE_FULL = 'f',      /* no descriptor is left          */
     DIALOGUE_UNKNOWN = 'u',   /* no name has an address         */
-    DIALOGUE_BROKEN = 'b'     /* sending fails                  */
+    DIALOGUE_BROKEN = 'b',    /* sending fails                  */
+    DIALOGUE_HANGING = 'h'    /* silent, and no lookup ends     */
 };
 
 struct dialogue {
@@ -354,7 +355,7 @@ static int dialogue_resolve(void *context, const char *host, int port, dlocki_ad
     return count;
 }
 
-/* The answer is ready at once. Without a line with &, lookups block. */
+/* Without a line with &, lookups block. */
 static void *dialogue_lookup_begin(void *context, const char *host, int port)
 {
     const struct dialogue *world = (const struct dialogue *)context;
@@ -362,16 +363,17 @@ static void *dialogue_lookup_begin(void *context, const char *host, int port)
         return NULL;
     }
 
-    dlocki_found found = {.at = world->now};
+    dlocki_found found = {0};
     found.count = dialogue_resolve(context, host, port, found.addresses, DLOCKI_ADDRESS_MAX);
     return fuzz_copy(&found, sizeof found, 0);
 }
 
 static bool dialogue_lookup_collect(void *context, void *lookup, dlocki_found *found)
 {
-    (void)context;
+    const struct dialogue *world = (const struct dialogue *)context;
     *found = *(const dlocki_found *)lookup;
-    return true;
+    found->at = world->now;
+    return world->outage != DIALOGUE_HANGING;
 }
 
 static void dialogue_lookup_drop(void *context, void *lookup, bool forked)
@@ -469,7 +471,8 @@ static void dialogue_close(void *context, int fd)
 
 static int dialogue_ready(const struct dialogue *world, struct pollfd *fds, int count)
 {
-    const int writable = world->outage == DIALOGUE_SILENT ? 0 : POLLOUT;
+    const bool is_silent = world->outage == DIALOGUE_SILENT || world->outage == DIALOGUE_HANGING;
+    const int writable = is_silent ? 0 : POLLOUT;
     int ready = 0;
     for (int i = 0; i < count; i++) {
         int events = dialogue_is_readable(world, fds[i].fd) ? POLLIN | writable : writable;
