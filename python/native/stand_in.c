@@ -48,6 +48,7 @@ static void drive_one_step(struct factory *self, const _Atomic bool *is_done)
     struct pollfd work = {.fd = self->fd, .events = POLLIN};
     const int64_t until = clock_ms() + STEP_MS;
 
+    calls_notify(self);   /* the driver may have read the reply, and not yet have set the flag */
     while (!*is_done && !needs_driver(self)) {
         const int64_t left_ms = until - clock_ms();
         if (left_ms <= 0 || poll(&work, 1, (int)left_ms) <= 0) {
