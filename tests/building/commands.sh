@@ -77,7 +77,7 @@ check "$page: AFL++ builds and runs a target" succeeds_with 'Execution limit was
 
 page=docs/contributing/fuzzing.md
 typed "$(block $page 'make fuzz-draw' |
-    sed -E 's/=([0-9]+)-[0-9]+/=\1-\1 FUZZ_TARGETS=pem FUZZ_SECONDS=0/')"
+    sed -E "s/=([0-9]+)-[0-9]+/=\1-\1/; s/'wire small'/pem/")"
 check "$page: the first of the random faults is tried" succeeds_with ' missed'
 
 echo "$passed passed, $failed failed"
