@@ -45,7 +45,7 @@ compiler() { # of a file
 # The implementation is slow to compile, so all samples share dlock.o. A sample that asks for the
 # implementation gets all of it except the bodies of the functions, so names that clash still show.
 mkdir "$work/declared"
-awk -f tools/header/split.awk >"$work/declared/dlock.h"
+sh tools/header.sh --lua && awk -f tools/header/split.awk >"$work/declared/dlock.h" || exit 1
 # shellcheck disable=SC2086 # words
 ${CC:-cc} $HIREDIS_CFLAGS -O0 -DDLOCK_IMPLEMENTATION -x c -c -o "$work/dlock.o" dlock.h
 
