@@ -87,7 +87,7 @@ build_suite() {
     [ -z "$emulator" ] || while read -r where suite test reason; do
         [ "$where" = all ] || [ "$where" = "$system" ] || continue
         [ "$suite" = "$name" ] || continue
-        grep -qw "$test" "$1" || fail "left_out.txt names $test, which is not in $1"
+        grep -rq "^TEST($test[,)]" "${1%/*}" || fail "left_out.txt names $test, which is gone"
         echo "left out: $test: $reason"
         left_out=$left_out$test,
     done <tests/ports/left_out.txt
