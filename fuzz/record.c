@@ -105,6 +105,7 @@ static const struct conversation conversations[] = {
     SAID("sent-in-pieces", "\0\0w\7a\0\0\2pw\5pw\xffp" TALK "w\1r\0pw\xff" TALK),
     SAID("closed-while-held", "\0\0a\0\0\2" TALK "a\1\3\2" TALK TALK "z" S S S S S),
     SAID("forged-messages", "\0\0" IN_LINE "g\14pg\15pg\20pg\21pg\34pg\35pg\4pg\5pg\30pg\10pg\0p"),
+    SAID("inbox-replies-unasked", "\0\0" IN_LINE "D\6-ERR\r\npt\11pp"),
     SAID("taken-away", "\0\0" IN_LINE "g\25pg\0pg\24p"),
     SAID("given-late", "\0\0" IN_LINE "t\11g\200ps\0p"),
     SAID("given-ahead", "\0\0" IN_LINE "g\300ps\0p"),
