@@ -861,7 +861,8 @@ TEST(a_release_behind_a_renewal_in_flight_ends_renewal, LIVE_CLOSED)
     dlock_options options = renewed(3000, &losses);
     char key[16];
     int in_flight = 0;
-    for (int times = 0; times < (SLOWER > 1 ? 2 : TIMES); times++) {
+    /* Under a sanitizer two rounds are enough, unless a busy machine has spoilt both. */
+    for (int times = 0; times < (SLOWER > 1 && in_flight > 0 ? 2 : TIMES); times++) {
         FRESH(struct told, acquired);
         FRESH(struct told, released);
         memset(thousand, 0, sizeof thousand);

@@ -176,7 +176,9 @@ TEST(servers_and_sentinels_have_users_and_tls_of_their_own, FLEET)
     static const struct fleet_plan plan = {
         .tls = true, .password = "of-servers", .sentinel_password = "of-sentinels"};
     struct scene *scene = (struct scene *)*state;
-    dlock_config config = {.tls_ca_file = scene->fleet.authority,
+    dlock_config config = {.connect_timeout_ms = PATIENCE_MS,
+                           .command_timeout_ms = PATIENCE_MS,
+                           .tls_ca_file = scene->fleet.authority,
                            .sentinel_username = FLEET_USER,
                            .sentinel_password = plan.sentinel_password};
     assert_ptr_equal(begin(state, &plan, &config), scene);
