@@ -72,8 +72,7 @@ static bool has_effect(enum proxy_aim aim, const redisReply *reply)
     if (reply->type == REDIS_REPLY_INTEGER) {
         return aim == PROXY_GRANT || (reply->integer & link_was_held) != 0;
     }
-    return aim == PROXY_GRANT && reply->elements > 0 &&
-           reply->element[0]->integer == link_granted;
+    return aim == PROXY_GRANT && reply->elements > 0 && reply->element[0]->integer == link_granted;
 }
 
 static bool note_reply(struct exchange *exchange, const redisReply *reply)

@@ -257,4 +257,3 @@ TEST(a_lock_that_cannot_protect_a_record_is_refused, JOB_SCENE)
     dlock_lock *plain = job_holder(NULL, OPTIONS(.no_fence = true));
     assert_job_fails(plain, "v1", REMEMBER, DLOCK_ARGUMENT, "scripts");
 }
-
