@@ -127,6 +127,7 @@ static inline void site_lock(struct sites *sites, struct mock_link *link,
     struct fuzz_command command;
     FUZZ_CHECK(fuzz_command_look(words, &command));
     const bool is_stored = fuzz_word_is(words, 3, "held");
+    FUZZ_CHECK(!is_stored || command.owner != NULL);
     const bool is_owner =
         is_stored && memcmp(sites->owners[server], command.owner, DLOCKI_OWNER_LENGTH) == 0;
 
