@@ -286,7 +286,10 @@ static inline void listing_list(struct listing_case *run)
 
     if (!run->has_twisted) {
         listing_result_check(run, &error);
-    } else if (run->twist == LISTING_ENDS) {
+        return;
+    }
+
+    if (run->twist == LISTING_ENDS) {
         FUZZ_CHECK(answer);
     } else if (run->twist == LISTING_CANCELS) {
         FUZZ_CHECK(error.code == DLOCK_CANCELLED);
