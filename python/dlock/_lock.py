@@ -11,7 +11,7 @@ from ._arguments import Request
 from ._errors import LOST, Error, Unreachable, exception_for, in_python_words, key_text, log
 from ._loss import watch_in_loop, watch_in_thread
 from ._native import Block, Handle
-from ._waiting import running_loop, wait_for, wait_for_async
+from ._waiting import may_block, running_loop, wait_for, wait_for_async
 
 if TYPE_CHECKING:
     from ._locks import Locks
@@ -99,7 +99,7 @@ class Lock(Block):
 
     def _acquire(self) -> Lock:
         try:
-            self._start_acquire()
+            self._start_acquire(may_block())
             self._has_blocked_loop = running_loop() is not None
             wait_for(self._handle, self._outage_check())
             return self._read_grant(watch_in_thread)
@@ -109,19 +109,19 @@ class Lock(Block):
 
     async def _acquire_async(self) -> Lock:
         try:
-            self._start_acquire()
+            self._start_acquire(False)
             await wait_for_async(self._handle, self._outage_check())
             return self._read_grant(watch_in_loop)
         except BaseException:
             self._handle.abandon()
             raise
 
-    def _start_acquire(self) -> None:
+    def _start_acquire(self, blocks: bool) -> None:
         key, wait_ms, lease_ms, holders, label, max_hold_ms, _, on_lost = self._request
         if on_lost is not None:
             self._watch = self._handle.watch()
         self._handle.acquire(key, wait_ms, lease_ms, holders, label, max_hold_ms,
-                             self._locks._no_scripts)
+                             self._locks._no_scripts, blocks)
 
     def _outage_check(self) -> Callable[[], None] | None:
         may_last_long = self._request.wait_ms > 1000 * _QUIET_OUTAGE
@@ -147,7 +147,7 @@ class Lock(Block):
 
     def _release(self, keep_ms: int) -> None:
         try:
-            if self._handle.release(keep_ms):
+            if self._handle.release(keep_ms, may_block()):
                 wait_for(self._handle)
                 self._handle.result()
         except BaseException:
@@ -156,7 +156,7 @@ class Lock(Block):
 
     async def _release_async(self, keep_ms: int) -> None:
         try:
-            if self._handle.release(keep_ms):
+            if self._handle.release(keep_ms, False):
                 await wait_for_async(self._handle)
                 self._handle.result()
         except BaseException:

@@ -31,10 +31,10 @@ class Handle:
         """Before acquire(): returns a handle that is done when the lock is lost or released."""
     def acquire(
         self, key: bytes, wait_ms: int, lease_ms: int, holders: int, label: str | None,
-        max_hold_ms: int, no_scripts: bool, /
+        max_hold_ms: int, no_scripts: bool, may_block: bool, /
     ) -> None: ...
     def inspect(self, key: bytes, /) -> None: ...
-    def release(self, keep_ms: int, /) -> bool:
+    def release(self, keep_ms: int, may_block: bool, /) -> bool:
         """False: the lock has been released or abandoned before."""
     def abandon(self) -> None:
         """Ends the call, and releases the lock in the background."""

@@ -124,8 +124,8 @@ def running_loop() -> Any:
     return get_loop and get_loop()
 
 
-def _green_waiters() -> tuple[_Waiters, Any] | None:
-    """Returns the waiters of the caller's hub, and a semaphore. A hub itself cannot yield."""
+def _green_hub() -> tuple[type[_Waiters], Any, Any] | None:
+    """The kind of waiters, the caller's hub, and its type of semaphore. A hub cannot yield."""
     current_greenlet = loaded("greenlet", "getcurrent")
     if current_greenlet is None:
         return None
@@ -137,7 +137,7 @@ def _green_waiters() -> tuple[_Waiters, Any] | None:
         gevent = __import__("gevent.lock")
         hub = gevent.get_hub()
         if current is not hub:
-            return _Gevent.of(hub), gevent.lock.Semaphore(0)
+            return _Gevent, hub, gevent.lock.Semaphore
 
     is_patched = loaded("eventlet.patcher", "is_monkey_patched")
     is_green = isinstance(current, loaded("eventlet.greenthread", "GreenThread") or ())
@@ -145,9 +145,23 @@ def _green_waiters() -> tuple[_Waiters, Any] | None:
         eventlet = sys.modules["eventlet"]
         hub = eventlet.hubs.get_hub()
         if current is not hub.greenlet:
-            return _Eventlet.of(hub), eventlet.Semaphore(0)
+            return _Eventlet, hub, eventlet.Semaphore
 
     return None
+
+
+def _green_waiters() -> tuple[_Waiters, Any] | None:
+    """Returns the waiters of the caller's hub, and a semaphore."""
+    green = _green_hub()
+    if green is None:
+        return None
+    kind, hub, semaphore = green
+    return kind.of(hub), semaphore(0)
+
+
+def may_block() -> bool:
+    """Will wait_for() block the thread?"""
+    return _green_hub() is None
 
 
 def _wait_in_greenlet(

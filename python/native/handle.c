@@ -61,6 +61,20 @@ static PyObject *raise_why(const struct handle *self)
     return fail(self, error.code, error.text);
 }
 
+/* For a stand-in: waits one step for the call that it has just started, if there is one. */
+static void await_reply(struct handle *self, bool is_started)
+{
+    if (!is_started) {
+        stand_in_end(self->factory);
+        return;
+    }
+
+    PyThreadState *state = PyEval_SaveThread();
+    stand_in_drive(self->factory, &self->is_done);
+    stand_in_end(self->factory);
+    PyEval_RestoreThread(state);
+}
+
 static PyObject *handle_watch(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
     struct handle *self = (struct handle *)object;
@@ -82,8 +96,9 @@ static PyObject *handle_acquire(PyObject *object, PyObject *arguments)
     const char *label;
     long long max_hold_ms;
     int no_scripts;
-    if (!PyArg_ParseTuple(arguments, "SLLizLp", &key, &wait_ms, &lease_ms, &holders, &label,
-                          &max_hold_ms, &no_scripts) ||
+    int may_block;
+    if (!PyArg_ParseTuple(arguments, "SLLizLpp", &key, &wait_ms, &lease_ms, &holders, &label,
+                          &max_hold_ms, &no_scripts, &may_block) ||
         !factory_prepare(self->factory)) {
         return NULL;
     }
@@ -102,12 +117,15 @@ static PyObject *handle_acquire(PyObject *object, PyObject *arguments)
         .label = label,
         .holders = holders,
     };
-    if (!dlock_acquire_start(self->factory->locks, &self->grant.lock, PyBytes_AsString(key),
-                             &options, on_done, self)) {
-        return raise_why(self);
+    const bool is_stand_in = may_block && stand_in_begin(self->factory);
+    const bool is_started = dlock_acquire_start(self->factory->locks, &self->grant.lock,
+                                                PyBytes_AsString(key), &options, on_done, self);
+    self->needs_release = self->needs_release || is_started;
+
+    if (is_stand_in) {
+        await_reply(self, is_started);
     }
-    self->needs_release = true;
-    return none();
+    return is_started ? none() : raise_why(self);
 }
 
 static PyObject *handle_inspect(PyObject *object, PyObject *arguments)
@@ -125,7 +143,7 @@ static PyObject *handle_inspect(PyObject *object, PyObject *arguments)
     return none();
 }
 
-static PyObject *start_release(struct handle *self, int64_t keep_ms)
+static PyObject *start_release(struct handle *self, int64_t keep_ms, bool may_block)
 {
     if (self->pipe != NULL) {
         call_set_pipe(self, NULL);
@@ -134,7 +152,11 @@ static PyObject *start_release(struct handle *self, int64_t keep_ms)
 
     int64_t until = keep_ms > 0 ? self->finished_at + keep_ms : 0;
     if (until < clock_ms() + KEEP_MIN_MS) {
+        bool is_stand_in = may_block && stand_in_begin(self->factory);
         bool is_started = dlock_release_start(&self->grant.lock, on_done, self);
+        if (is_stand_in) {
+            await_reply(self, is_started);
+        }
         return is_started ? PyBool_FromLong(true) : raise_why(self);
     }
 
@@ -147,7 +169,8 @@ static PyObject *handle_release(PyObject *object, PyObject *arguments)
 {
     struct handle *self = (struct handle *)object;
     long long keep_ms;
-    if (!PyArg_ParseTuple(arguments, "L", &keep_ms)) {
+    int may_block;
+    if (!PyArg_ParseTuple(arguments, "Lp", &keep_ms, &may_block)) {
         return NULL;
     }
     if (!self->needs_release) {
@@ -162,7 +185,7 @@ static PyObject *handle_release(PyObject *object, PyObject *arguments)
     if (self->factory->is_closing) {
         return fail(self, DLOCK_LOST, "The lock ended when its Locks object was closed.");
     }
-    return start_release(self, keep_ms);
+    return start_release(self, keep_ms, may_block != 0);
 }
 
 /* -------------------------------------------------------------------------------------- waiting */
@@ -172,9 +195,7 @@ static PyObject *handle_wait(PyObject *object, PyObject *is_brief)
     struct handle *self = (struct handle *)object;
     if (!call_is_over(self)) {
         PyThreadState *state = PyEval_SaveThread();
-        if (is_brief != Py_True || !stand_in(self->factory, &self->is_done)) {
-            bell_wait(&self->factory->bells[self->bell], &self->is_done, is_brief == Py_True);
-        }
+        bell_wait(&self->factory->bells[self->bell], &self->is_done, is_brief == Py_True);
         PyEval_RestoreThread(state);
     }
     return PyBool_FromLong(call_is_over(self));

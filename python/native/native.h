@@ -2,7 +2,7 @@
  *
  * Python starts each call with a non-blocking function of dlock.h, and keeps the GIL meanwhile. One
  * thread of each factory, the driver, does the rest. It never takes the GIL, so Python cannot delay
- * a renewal. A thread that has released the GIL to wait may stand in for the driver. No thread
+ * a renewal. A thread that starts a blocking call may briefly stand in for the driver. No thread
  * waits for the GIL while it has one of a factory's mutexes.
  *
  * A forked child has no driver, and may have locked copies of those mutexes. So it never uses the
@@ -105,6 +105,7 @@ struct factory {
 
     /* The driver or a stand-in has `driving` while it runs the library or uses these members. */
     pthread_mutex_t driving;
+    int cancel_state;            /* that a stand-in had before                  */
     struct keeper *retrying;
     int64_t retry_at;
 
@@ -143,8 +144,11 @@ void driver_join(struct factory *self);
 void stand_ins_open(struct factory *self);
 void stand_ins_close(struct factory *self);
 
-/* Does the driver's work until the flag is set, for at most one step. False: it cannot now. */
-bool stand_in(struct factory *self, const _Atomic bool *is_done);
+/* If the first returns true, the caller replaces the driver until it calls the third, and must run
+ * no Python code. The second does the driver's work until the flag is set, for at most one step. */
+bool stand_in_begin(struct factory *self);
+void stand_in_drive(struct factory *self, const _Atomic bool *is_done);
+void stand_in_end(struct factory *self);
 
 /* --- process.c */
 

@@ -2,7 +2,8 @@
  * each reply would wake the driver, and only then the caller, which can take longer than the reply.
  *
  * The driver polls an epoll set that has only the factory's descriptor. A stand-in switches that
- * entry off, which needs no wake-up. Other systems have no stand-ins. */
+ * entry off, which needs no wake-up. It does so before it sends its command, because a quick reply
+ * would otherwise wake both threads. Other systems have no stand-ins. */
 #include "native.h"
 
 #ifdef __linux__
@@ -42,13 +43,28 @@ static bool needs_driver(const struct factory *self)
     return self->is_closing || self->retrying != NULL;
 }
 
+bool stand_in_begin(struct factory *self)
+{
+    if (pthread_mutex_trylock(&self->driving) != 0) {
+        return false;
+    }
+    if (needs_driver(self) || self->driver_fd == self->fd) {
+        pthread_mutex_unlock(&self->driving);
+        return false;
+    }
+
+    /* A thread that pthread_cancel() ended from here on would stop all renewals. */
+    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &self->cancel_state);
+    (void)set_entry(self, EPOLL_CTL_MOD, 0);
+    return true;
+}
+
 /* A signal ends the step too, so that Python can run its handler. */
-static void drive_one_step(struct factory *self, const _Atomic bool *is_done)
+void stand_in_drive(struct factory *self, const _Atomic bool *is_done)
 {
     struct pollfd work = {.fd = self->fd, .events = POLLIN};
     const int64_t until = clock_ms() + STEP_MS;
 
-    calls_notify(self);   /* the driver may have read the reply, and not yet have set the flag */
     while (!*is_done && !needs_driver(self)) {
         const int64_t left_ms = until - clock_ms();
         if (left_ms <= 0 || poll(&work, 1, (int)left_ms) <= 0) {
@@ -59,34 +75,16 @@ static void drive_one_step(struct factory *self, const _Atomic bool *is_done)
     }
 }
 
-/* A thread that pthread_cancel() ended in here would stop all renewals. */
-static void replace_driver(struct factory *self, const _Atomic bool *is_done)
+void stand_in_end(struct factory *self)
 {
-    int cancel_state;
-    pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &cancel_state);
-    (void)set_entry(self, EPOLL_CTL_MOD, 0);
-
-    drive_one_step(self, is_done);
-
     (void)set_entry(self, EPOLL_CTL_MOD, EPOLLIN);
     if (needs_driver(self)) {
         dlocki_tool_wake_loop(self->locks);
     }
-    pthread_setcancelstate(cancel_state, NULL);
-}
 
-bool stand_in(struct factory *self, const _Atomic bool *is_done)
-{
-    if (pthread_mutex_trylock(&self->driving) != 0) {
-        return false;
-    }
-
-    const bool is_possible = !needs_driver(self) && self->driver_fd != self->fd;
-    if (is_possible) {
-        replace_driver(self, is_done);
-    }
+    const int cancel_state = self->cancel_state;
     pthread_mutex_unlock(&self->driving);
-    return is_possible;
+    pthread_setcancelstate(cancel_state, NULL);
 }
 
 #else
@@ -100,9 +98,17 @@ void stand_ins_close(struct factory *Py_UNUSED(self))
 {
 }
 
-bool stand_in(struct factory *Py_UNUSED(self), const _Atomic bool *Py_UNUSED(is_done))
+bool stand_in_begin(struct factory *Py_UNUSED(self))
 {
     return false;
+}
+
+void stand_in_drive(struct factory *Py_UNUSED(self), const _Atomic bool *Py_UNUSED(is_done))
+{
+}
+
+void stand_in_end(struct factory *Py_UNUSED(self))
+{
 }
 
 #endif

@@ -1,5 +1,4 @@
 """The cost of a call: its system calls, and which thread reads its reply."""
-import os
 import re
 import statistics
 import subprocess
@@ -50,24 +49,3 @@ def test_a_waiting_thread_reads_its_own_reply(server, tmp_path):
     # The reply to an acquire is an integer, and the reply to the pause is not.
     calls = (tmp_path / "calls").read_text()
     assert caller in re.findall(r'^(\d+) .*recvfrom.*":', calls, re.MULTILINE)
-
-
-def test_a_waiting_thread_learns_of_a_reply_that_the_driver_has_read(server, tmp_path):
-    shim = tmp_path / "slow_driver.so"
-    source = os.path.join(os.path.dirname(__file__), "slow_driver.c")
-    subprocess.run(["gcc", "-shared", "-fPIC", "-o", shim, source], check=True)
-
-    # The handle is the package's own. It lets the caller arrive at each step of the driver's work.
-    code = f"""if True:
-        import ctypes, dlock, time
-        missed = ctypes.c_int.in_dll(ctypes.CDLL(None), "missed_replies")
-        locks = dlock.Locks("unix://{server.socket}?command_timeout_ms=600000")
-        for pause_us in range(0, 4000, 20):
-            handle = locks._inspect("key")
-            time.sleep(pause_us / 1e6)
-            while not handle.wait(True):
-                pass
-            assert missed.value == 0
-    """
-    subprocess.run([sys.executable, "-c", code], env={**os.environ, "LD_PRELOAD": str(shim)},
-                   check=True, timeout=3 * PATIENCE)
