@@ -148,7 +148,7 @@ endif
 
 test test-all: header-is-fresh
 $(call TARGET,test,$(call BUILT_FOR,$(TEST_SUITES)) $(TEST_USES))
-test:  ## run the core tests, in under two minutes (T=NAME: one test or subject)
+test:  ## run the core tests, in two to three minutes (T=NAME: one test or subject)
 	@$(TEST_CHOICE) DLOCK_SEEDS=1000 $(RUNNER) build/debug/log $(TEST_SUITES)
 
 $(call TARGET,test-all,$(call BUILT_FOR,$(ALL)) $(call UNNAMED,debug) $(NEEDS_rest))
