@@ -61,6 +61,10 @@ build/$(1)/$(LINKED_LIBRARY) build/$(1)/$(TLS_LIBRARY): OUR_FLAGS += -iquote bui
 endef
 # Coverage is measured on the real header.
 $(foreach name,debug release asan tsan hiredis check-asan,$(eval $(call LINKED_IN,$(name))))
+# In the tests, dlock's worker for stress-any uses the shared copy too.
+build/debug/any-dlock: build/debug/$(LINKED_LIBRARY)
+build/debug/stress/any/workers/dlock.o: $(DECLARED)/dlock.h
+build/debug/stress/any/workers/dlock.o: OUR_FLAGS += -iquote $(DECLARED)
 
 # --- lists of suites ---------------------------------------------------------------------------
 
@@ -87,12 +91,14 @@ NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(N
     glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev yaml.py=python3-yaml \
     qt6/QtCore/qglobal.h=qt6-base-dev lintian=lintian
 
-# make test. Two slow engine suites are left to test-rest.
+# make test. To take under two minutes, it leaves to test-rest the suites that need another copy of
+# the implementation, and those that compute for longest.
+LONG_ENGINE := $(addprefix test_engine_,patience awake replies)
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
-    $(filter-out test_engine_tls test_engine_patience,$(call TESTS_IN,engine unit))
-CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh names.sh layers.sh)
+    $(filter-out $(OWN_COPY) $(LONG_ENGINE),$(call TESTS_IN,engine unit))
+CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh layers.sh)
 CONTROLS = 'tests/stress/test_any_short.sh build/$(1)/any build/$(1)/any-dlock'
-SHORT_SIMULATION := 'tests/stress/test_sim_short.sh build/debug/sim 60'
+SHORT_SIMULATION := 'tests/stress/test_sim_short.sh build/debug/sim 20'
 CORE := $(CORE_SCRIPTS) $(SHORT_SIMULATION) $(call CONTROLS,debug) \
     $(CORE_TESTS:%=build/debug/%) $(call REPLAY,debug,--mutations 20)
 # make test-rest, in three parts: scripts that mostly compile or simulate; the suites of the library
@@ -101,7 +107,8 @@ SAMPLES := $(addprefix tests/building/test_,docs.sh guide.sh containers.sh)
 REST_COMPUTING := $(filter-out $(CORE_SCRIPTS) $(SAMPLES),$(wildcard tests/building/test_*.sh)) \
     'tests/stress/test_sim.sh build/release/sim' $(SEEDED:%=build/release/%) $(call REPLAY,debug)
 REST_SANITIZED := $(call CLI,debug,$(SELF_BUILT)) \
-    $(addprefix build/debug/,$(filter-out $(CORE_TESTS),$(call TESTS_IN,live engine unit)))
+    $(addprefix build/debug/,$(filter-out $(CORE_TESTS) $(SEEDED), \
+    $(call TESTS_IN,live engine unit)))
 REST_WAITING := $(PYTHON_SUITES) \
     $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
@@ -148,7 +155,7 @@ endif
 
 test test-all: header-is-fresh
 $(call TARGET,test,$(call BUILT_FOR,$(TEST_SUITES)) $(TEST_USES))
-test:  ## run the core tests, in two to three minutes (T=NAME: one test or subject)
+test:  ## run the core tests, in under two minutes (T=NAME: one test or subject)
 	@$(TEST_CHOICE) DLOCK_SEEDS=1000 $(RUNNER) build/debug/log $(TEST_SUITES)
 
 $(call TARGET,test-all,$(call BUILT_FOR,$(ALL)) $(call UNNAMED,debug) $(NEEDS_rest))

@@ -35,8 +35,10 @@ coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-u
 check-asan_FLAGS = $(asan_FLAGS) -g1
 check-fuzz_FLAGS = $(fuzz_FLAGS) -O0 -g1
 # These call little of the implementation, and clang skips the static functions that are not called.
-build/check-fuzz/fuzz/pem.o build/check-asan/tests/unit/test_transport.o: \
+# gcc skips them only if it optimizes.
+build/debug/fuzz/pem.o build/check-fuzz/fuzz/pem.o build/check-asan/tests/unit/test_transport.o: \
     OUR_FLAGS += -DDLOCK_STATIC
+build/debug/fuzz/pem.o: debug_FLAGS += -Og
 BY_CLANG := build/fuzz/% build/coverage/% build/check-asan/% build/check-fuzz/%
 $(BY_CLANG): override CC := clang
 $(BY_CLANG): override CXX := clang++

@@ -34,7 +34,7 @@ CHECK_MUTANTS := --quick $(LATELY:%=--since=%) $(MUTANTS_FLAGS)
 SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels --names
 
 # The queue ends with the engine's suites, and a processor would idle beside a slow one.
-SLOW_ENGINE := $(addprefix test_engine_,patience tls told replies awake random renew)
+SLOW_ENGINE := $(LONG_ENGINE) $(addprefix test_engine_,tls told random renew)
 
 # For so few seeds, optimizing the suites takes longer than it saves.
 CHECK_REST_COMPUTING := $(filter-out $(SEEDED:%=build/release/%),$(REST_COMPUTING)) \
