@@ -12,6 +12,7 @@ enum {
     NODE_DOWN_MAX_MS = 7000,      /* a replica takes over after 3 to 5 s        */
     TAKEOVER_MS = 5000,
     MOVE_MAX_MS = 2000,
+    HOLDER_WAIT_MS = 1000,        /* of a staged move                           */
     KEY_ONE_IN = 3,               /* of the steps of a move                     */
     SERVER_DOWN_MAX_MS = 3000,
     MAJORITY_ONE_IN = 4,          /* of the faults in a quorum                  */
@@ -145,21 +146,44 @@ static void move_half(struct strike *strike)
 
     int64_t span_ms = strike->work->expiry_ms * 6 / 5;
     strike->mend_at = now_us() + (span_ms < MOVE_MAX_MS ? span_ms : MOVE_MAX_MS) * 1000;
-    targets_gather(strike->work, true);
 }
 
-static enum strike_state begin_move(struct strike *strike)
+static bool is_staged_move(const struct strike *strike)
 {
+    return strike->fault == FAULT_MOVE_SLOT && strike->staged && strike->key >= 0;
+}
+
+/* On a busy machine, finding the masters can take longer than a holder stays. So a staged move
+ * waits until its key is contested again, or else does not count as a move of a held lock. */
+static enum strike_state begin_move(struct strike *strike, bool hurry)
+{
+    if (is_staged_move(strike) && !target_is_contested(strike->work, strike->key)) {
+        strike->awaits_holder = !hurry && now_us() < strike->began + HOLDER_WAIT_MS * INT64_C(1000);
+        if (strike->awaits_holder) {
+            return STRIKE_LASTS;
+        }
+        strike->key = -1;
+    }
+
+    strike->awaits_holder = false;
     if (!nodes_move_begin(strike->nodes, &strike->move)) {
         return STRIKE_FAILED;
     }
 
-    if (strike->staged && strike->key >= 0) {
+    if (is_staged_move(strike)) {
         move_half(strike);
     } else {
         last_for_leases(strike, MOVE_MAX_MS);
     }
     return STRIKE_LASTS;
+}
+
+/* The holder must renew while its lock is parted from its fence, and again on the new master. */
+static void keep_holders(const struct strike *strike)
+{
+    if (is_staged_move(strike) && !strike->mended) {
+        targets_gather(strike->work, true);
+    }
 }
 
 static enum strike_state begin_in_cluster(struct strike *strike)
@@ -168,7 +192,8 @@ static enum strike_state begin_in_cluster(struct strike *strike)
     strike->mend_at = strike->began + down_ms * 1000;
     switch (strike->fault) {
     case FAULT_MOVE_SLOT:
-        return begin_move(strike);
+        keep_holders(strike);
+        return begin_move(strike, false);
     case FAULT_KILL_REPLICA:
         take_down(strike, strike->replica);
         return STRIKE_LASTS;
@@ -237,6 +262,11 @@ static bool mend(struct strike *strike)
 /* A step that fails is repeated: on a busy machine the cluster can be down for a moment. */
 enum strike_state strike_step(struct strike *strike, bool hurry)
 {
+    keep_holders(strike);
+    if (strike->awaits_holder) {
+        return begin_move(strike, hurry);
+    }
+
     if (strike->mended) {
         if (nodes_settle(strike->nodes, 0)) {
             return STRIKE_OVER;
