@@ -3,6 +3,7 @@
 #include "stress/mutex/settings.h"
 #include "stress/shared/program/program.h"
 #include "stress/shared/servers/link.h"
+#include "stress/shared/workers/sweep.h"
 
 #include <inttypes.h>
 #include <string.h>

@@ -9,6 +9,7 @@
 #include "stress/shared/program/summary.h"
 #include "stress/shared/servers/link.h"
 #include "stress/shared/workers/counter.h"
+#include "stress/shared/workers/sweep.h"
 
 #include <errno.h>
 #include <inttypes.h>

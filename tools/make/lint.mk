@@ -20,8 +20,8 @@ OTHERS := $(filter-out fuzz/% tests/building/% tests/windows/%,$(LINTED))
 # they are left out.
 IN_PROGRAMS := $(foreach file,$(filter tests/% stress/%,$(OTHERS)),$(if $(OWNER_$(file)),$(file)))
 # But it builds these suites only with clang.
-OWN_SUITES := $(foreach name,$(filter-out $(CORE_TESTS) $(THREADED),$(call TESTS_IN,live engine)), \
-    build/lint/$(SOURCES_$(name):.c=.o))
+OWN_SUITES := $(foreach name,$(filter-out $(CORE_TESTS) $(THREADED), \
+    $(call TESTS_IN,live engine unit)),build/lint/$(SOURCES_$(name):.c=.o))
 OWN := $(patsubst %.c,build/lint/%.o,$(filter-out $(IN_PROGRAMS),$(filter %.c,$(OTHERS)))) \
     $(OWN_SUITES)
 OWNXX := $(patsubst %.cc,build/lint/%.o, \

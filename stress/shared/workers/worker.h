@@ -43,11 +43,4 @@ void worker_key(const struct work *work, int key, char name[WORKER_KEY_MAX]);
  * another differ. */
 int worker_run(const struct work *work, int self, uint64_t birth);
 
-/* Takes and gives back a lock once. False: `why`. The process may fork afterwards. */
-bool worker_probe(const struct work *work, char *why, size_t room);
-
-/* When all have ended: can the lock be had, and is nothing left of it when it is given back, no
- * holder and no place in line? Else says what is wrong. An interrupted wait finds nothing wrong. */
-bool worker_sweep(const struct work *work, int key, bool (*is_interrupted)(void));
-
 #endif /* WORKER_H */

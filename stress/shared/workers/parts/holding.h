@@ -1,0 +1,128 @@
+/* How long a holder stays, and when it extends its lease. */
+#ifndef WORKER_HOLDING_H
+#define WORKER_HOLDING_H
+
+#include "stress/shared/workers/parts/ledgers.h"
+#include "stress/shared/workers/targets.h"
+
+enum {
+    WRITES_MAX = 3,          /* of one hold */
+    LONG_HOLD_LEASES = 32,   /* so often a key is held beyond one lease, with renewals */
+    SEVERAL_ONE_IN = 4,      /* of the holds: may write more than once */
+    EXTEND_ONE_IN = 16,      /* of the holds: they begin with an extend */
+    SLOW_HOLD_LEASES = 2,    /* at most */
+    NOTES_MAX = 128,         /* of one round, at most */
+    LOOK_MS = 50             /* at least so often somebody who lingers looks */
+};
+
+static int64_t look_us(void)
+{
+    return me.lease_ms < 10 * LOOK_MS ? me.lease_ms * 100 : LOOK_MS * 1000;
+}
+
+/* Looks again and again whether the renewal keeps its word. */
+static bool linger(int64_t span_us)
+{
+    int64_t end = now_us() + span_us;
+    bool inside = true;
+    while (inside && now_us() < end && atomic_load(&me.witness->ending) == 0) {
+        sleep_us(look_us());
+        audit();
+        inside = still_inside();
+    }
+    return inside;
+}
+
+/* For how long somebody stays before it does anything; now and then longer than a lease. */
+static int64_t choose_stay(enum manner manner)
+{
+    if (me.slow && !me.work->plain) {   /* to the end of the lease that the server has counted */
+        return me.work->expiry_ms * 300;
+    }
+    int64_t now = now_us();
+    int64_t due = atomic_load(&me.witness->long_hold_at);
+    int64_t next = now + LONG_HOLD_LEASES * me.work->expiry_ms * 1000 / me.work->keys;
+    bool longer = manner == MANNER_RENEW && !me.work->plain && now >= due &&
+                  atomic_compare_exchange_strong(&me.witness->long_hold_at, &due, next) && due != 0;
+    return longer ? me.work->expiry_ms * 1200 : me.work->stay_ms * 1000;
+}
+
+/* An extend for less than the rest of the lease must shorten no lease, ours or a sharer's.
+ * After a success, a program may rely on the new lease without reading the validity. */
+static bool extend(void)
+{
+    bool is_short = random_below(SHORT_LEASE_ONE_IN) == 0 && !straggles();
+    int64_t lease_ms = is_short ? short_lease_ms() : me.lease_ms;
+    int64_t called_at = now_us();
+    if (dlock_extend(lock, is_short ? lease_ms : 0)) {
+        me.promised = called_at + lease_ms * 900 - me.margin_ms * 1000;
+    }
+
+    bool inside = still_inside();
+    audit();
+    return inside;
+}
+
+/* Half of a slow key's holds are brief, so that sharers come and go beside a long one. */
+static int64_t choose_occupation(void)
+{
+    if (is_long_key(me.work->traits, me.key)) {
+        return LONG_LEASE_MS * INT64_C(1000);
+    }
+    if (!target_is_slow(me.work, me.key) || random_below(2) == 0) {
+        return 0;
+    }
+    return (int64_t)random_below((uint64_t)me.lease_ms * 1000 * SLOW_HOLD_LEASES);
+}
+
+static bool should_stay(int64_t end)
+{
+    if (is_long_key(me.work->traits, me.key)) {
+        return now_us() < end && !target_is_overdue(me.work, me.self);
+    }
+    return now_us() < end || target_is_gathered(me.work, me.key);
+}
+
+/* Keeps a target key after the work. A holder that does not renew leaves just before its validity
+ * ends, when its release must still find the lock. */
+static void occupy(enum manner manner)
+{
+    int64_t end = now_us() + choose_occupation();
+    bool renews = random_below(2) == 0 && !is_long_key(me.work->traits, me.key);
+    bool inside = true;
+
+    while (inside && should_stay(end)) {
+        int64_t left_us = me.until - now_us();
+        bool runs_out = manner != MANNER_RENEW && left_us < 3 * look_us() / 2;
+        if (runs_out || atomic_load(&me.witness->ending) != 0 || tape_left(me.tape) < NOTES_MAX) {
+            return;
+        }
+
+        sleep_us(look_us());
+        audit();
+        renews = renews ||
+                 (target_is_gathered(me.work, me.key) && atomic_load(&me.witness->stay_renews));
+        bool is_due = renews && manner != MANNER_RENEW && left_us < me.lease_ms * 800;
+        inside = is_due || straggles() ? extend() : still_inside();
+    }
+}
+
+static void work_inside(enum manner manner)
+{
+    int64_t hold_us = me.work->hold_us;
+    bool several = !me.work->plain && random_below(SEVERAL_ONE_IN) == 0;
+    int writes = several ? 1 + (int)random_below(WRITES_MAX) : 1;
+    bool inside = linger(choose_stay(manner));
+    if (inside && me.work->mixed && random_below(EXTEND_ONE_IN) == 0) {
+        inside = extend();
+    }
+    for (int i = 0; inside && i < writes; i++) {
+        int64_t span_us = hold_us / 2 + (int64_t)random_below((uint64_t)hold_us + 1);
+        inside = me.seat == SEAT_ALONE ? read_modify_write(span_us) : read_only(span_us);
+    }
+    if (inside && me.work->mixed) {
+        occupy(manner);
+    }
+}
+
+#endif /* WORKER_HOLDING_H */

@@ -1,0 +1,134 @@
+/* The state of a worker process, and the notes that it takes. */
+#ifndef WORKER_STATE_H
+#define WORKER_STATE_H
+
+#include "dlock.h"
+#include "stress/shared/workers/worker.h"
+
+#include <pthread.h>
+#include <time.h>
+
+enum { OWNER_MAX = 64, PROMPT_MS = 10 };
+
+/* This process. */
+static struct worker {
+    const struct work *work;
+    struct witness *witness;
+    struct tape *tape;
+    struct place *place;
+    int self;
+    uint64_t random;
+    int key;                    /* of this round                         */
+    char name[WORKER_KEY_MAX];
+    int64_t lease_ms;
+    int64_t margin_ms;
+    bool is_fenced;
+    uint64_t fence;
+    int seat;                   /* as in struct presence                 */
+    bool guards;                /* it writes its counter on the server   */
+    char owner[OWNER_MAX];      /* a copy: only the server may reject it */
+    int64_t until;              /* the end of the validity, as last seen */
+    int64_t promised;           /* the same, by the last extend's result */
+    pthread_mutex_t asking_mutex;
+    bool waited;                /* WAITING has been noted for this ask   */
+    bool has_waited;            /* the same, for the lock that it holds  */
+    bool is_unbacked;           /* OVERLONG has been noted for this hold */
+    bool has_sent_stale;        /* STALE_EXTEND has been noted, ever     */
+    bool slow;                  /* the reply took most of the lease      */
+    bool prompt;                /* the acquire took less than PROMPT_MS  */
+    bool patient;               /* it queues for longer than a lease     */
+    bool asking;                /* WAITING may be noted                  */
+    int64_t asked_at;
+    int64_t inbox_since;        /* 0 = there is none now                 */
+    bool in_line;               /* WAITING has been noted, as firm       */
+    uint64_t asked;             /* acquires of a key that have ended     */
+    uint64_t told;              /* of these, on_event knows so many      */
+} me = {.asking_mutex = PTHREAD_MUTEX_INITIALIZER};
+
+/* Here, so that the handler sees it. The second handle is for the partner key of a batch. */
+static dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
+static dlock_lock *const lock = &locks[0];
+
+/* 0 up to, not including, `below`. */
+static uint64_t random_below(uint64_t below)
+{
+    me.random ^= me.random << 13;
+    me.random ^= me.random >> 7;
+    me.random ^= me.random << 17;
+    return below == 0 ? 0 : (me.random >> 11) % below;
+}
+
+static void sleep_us(int64_t span)
+{
+    struct timespec left = {(time_t)(span / 1000000), (long)(span % 1000000) * 1000};
+    nanosleep(&left, NULL);
+}
+
+static struct note note_of(int kind)
+{
+    return (struct note){.at = now_us(), .kind = (int16_t)kind, .key = (int16_t)me.key};
+}
+
+static void note(int kind, int code)
+{
+    struct note what = note_of(kind);
+    what.code = code;
+    tape_append(me.tape, &what);
+}
+
+/* A place in line is firm if the inbox stood before it was asked for, as long as it stands. The
+ * judge can tell only for the usual lease whether a waiter has slept through its turn. */
+static void note_waiting(bool has_inbox)
+{
+    bool firm = has_inbox && me.lease_ms == me.work->expiry_ms;
+    me.in_line = firm;
+    me.waited = true;
+    atomic_store(&me.place->exposed, firm && me.patient ? now_us() : 0);
+    note(NOTE_WAITING, firm ? 1 : 0);
+}
+
+/* The library may tell this in a thread of its own, and late: what it says about an earlier call
+ * must not be taken for this one's. */
+static void on_event(const dlock_event *event, void *user)
+{
+    (void)user;
+    pthread_mutex_lock(&me.asking_mutex);
+    if (event->kind == DLOCK_EVENT_ACQUIRED || event->kind == DLOCK_EVENT_NOT_ACQUIRED) {
+        me.told++;
+    } else if (event->inbox &&
+               (event->kind == DLOCK_EVENT_CONNECTED || event->kind == DLOCK_EVENT_DISCONNECTED)) {
+        /* In a cluster, the inbox that we relied on may have been that of another master. */
+        me.inbox_since = event->kind == DLOCK_EVENT_CONNECTED ? now_us() : 0;
+        if (me.asking && me.in_line) {
+            note_waiting(false);
+        }
+    } else if (event->kind == DLOCK_EVENT_WAITING && me.asking && me.told == me.asked) {
+        note_waiting(me.inbox_since != 0 && me.inbox_since < me.asked_at);
+    }
+    pthread_mutex_unlock(&me.asking_mutex);
+}
+
+/* `ended`: the number of keys whose acquires the call has ended. */
+static void set_asking(bool asking, uint64_t ended)
+{
+    pthread_mutex_lock(&me.asking_mutex);
+    me.asking = asking;
+    me.slow = !asking && !me.waited && now_us() - me.asked_at > me.work->expiry_ms * 700;
+    me.prompt = now_us() - me.asked_at < PROMPT_MS * INT64_C(1000);
+    me.has_waited = me.waited;
+    me.waited = false;
+    me.asked_at = now_us();
+    me.in_line = false;
+    atomic_store(&me.place->exposed, 0);
+    me.asked += ended;
+    pthread_mutex_unlock(&me.asking_mutex);
+}
+
+static void be_at(enum whereabouts where)
+{
+    atomic_store(&me.place->key, me.key);
+    atomic_store(&me.place->since, now_us());
+    atomic_store(&me.place->where, where);
+}
+
+#endif /* WORKER_STATE_H */
