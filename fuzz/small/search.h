@@ -19,6 +19,15 @@ static inline void search_cursor_check(dlocki_search *search, const char *text)
     FUZZ_CHECK(!dlocki_scan_read(search, &cut_off, &scan));
 }
 
+/* A server may send more probes than it was asked for. */
+static inline void search_surplus_check(dlocki_search *search, const char *text)
+{
+    for (int i = 0; i < DLOCKI_SHARD_PROBES; i++) {
+        FUZZ_CHECK(dlocki_finding_read(search, dlocki_part_of(text)));
+    }
+    FUZZ_CHECK(search->probe_count == DLOCKI_SHARD_PROBES);
+}
+
 static inline void search_finding_check(dlocki_search *search, const char *text)
 {
     char *key = fuzz_copy("", 0, strlen(text));
@@ -34,6 +43,9 @@ static inline void search_finding_check(dlocki_search *search, const char *text)
         FUZZ_CHECK(got->length == (size_t)length && memcmp(got->bytes, key, got->length) == 0);
     }
     free(key);
+    if (search->probe_count > 0) {
+        search_surplus_check(search, text);
+    }
 
     /* Hidden keys cause a warning, and a refusal if the user has asked for them. */
     search->why = (dlock_error){.code = DLOCK_OK};
