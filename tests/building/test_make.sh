@@ -65,6 +65,10 @@ check 'make clean test: cleans, then builds' [ ! -e build/old -a -e build/debug/
 run 60 make CC=finds-all RUNNER=false test clean
 check 'make test clean: stops at the goal that fails' [ "$status" = 2 -a -d build ]
 
+run 60 make CC=finds-all dist
+check 'make dist: says that it needs git' eval "[ $status = 2 ] && says 'needs a git clone'"
+check 'make dist: leaves no tarball then' is "$(find build -name '*.tar.gz')" ''
+
 new='tests/unit/test_new_unit.c tests/live/queue/test_new_live.c tests/building/test_new_script.sh'
 # shellcheck disable=SC2086 # words
 touch $new
