@@ -125,7 +125,7 @@ uninstall:  ## remove what the install targets copied to DESTDIR/PREFIX
 
 $(call TARGET,dist,git=git)
 dist: deps  ## pack the last commit as a tarball in build/
-	@git cat-file -e HEAD:./dlock.h 2>/dev/null || \
+	@git cat-file -e HEAD:./dlock.h || \
 	    { echo 'make dist needs a git clone: it packs the last commit' >&2; exit 1; }
 	@mkdir -p build; git archive --prefix=dlock-$(VERSION)/ -o build/dlock-$(VERSION).tar.gz HEAD
 	@git diff --quiet HEAD || echo 'not in it: changes that are not committed' >&2
