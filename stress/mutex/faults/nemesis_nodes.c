@@ -24,7 +24,8 @@ void nodes_ends(struct nemesis *nemesis, struct lane *lane)
 {
     struct nodes *nodes = nemesis->options.nodes;
     enum strike_state state = strike_step(&nemesis->strike, nemesis->calm);
-    lane->target = nemesis->strike.key;
+    lane->target = nemesis->strike.key;   /* both change if the fault has waited for a holder */
+    lane->from = nemesis->strike.began;
     lane->until = now_us() + NODES_STEP_MS * 1000;
     if (state == STRIKE_FAILED) {
         give_up(nemesis, "%s: the servers do not recover: %.180s", kinds[lane->wanted].name,

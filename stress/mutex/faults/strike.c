@@ -12,7 +12,7 @@ enum {
     NODE_DOWN_MAX_MS = 7000,      /* a replica takes over after 3 to 5 s        */
     TAKEOVER_MS = 5000,
     MOVE_MAX_MS = 2000,
-    HOLDER_WAIT_MS = 1000,        /* of a staged move                           */
+    HOLDER_WAIT_MS = 1000,        /* of a staged fault in a cluster             */
     KEY_ONE_IN = 3,               /* of the steps of a move                     */
     SERVER_DOWN_MAX_MS = 3000,
     MAJORITY_ONE_IN = 4,          /* of the faults in a quorum                  */
@@ -153,19 +153,8 @@ static bool is_staged_move(const struct strike *strike)
     return strike->fault == FAULT_MOVE_SLOT && strike->staged && strike->key >= 0;
 }
 
-/* On a busy machine, finding the masters can take longer than a holder stays. So a staged move
- * waits until its key is contested again, or else does not count as a move of a held lock. */
-static enum strike_state begin_move(struct strike *strike, bool hurry)
+static enum strike_state begin_move(struct strike *strike)
 {
-    if (is_staged_move(strike) && !target_is_contested(strike->work, strike->key)) {
-        strike->awaits_holder = !hurry && now_us() < strike->began + HOLDER_WAIT_MS * INT64_C(1000);
-        if (strike->awaits_holder) {
-            return STRIKE_LASTS;
-        }
-        strike->key = -1;
-    }
-
-    strike->awaits_holder = false;
     if (!nodes_move_begin(strike->nodes, &strike->move)) {
         return STRIKE_FAILED;
     }
@@ -178,28 +167,44 @@ static enum strike_state begin_move(struct strike *strike, bool hurry)
     return STRIKE_LASTS;
 }
 
-/* The holder must renew while its lock is parted from its fence, and again on the new master. */
-static void keep_holders(const struct strike *strike)
-{
-    if (is_staged_move(strike) && !strike->mended) {
-        targets_gather(strike->work, true);
-    }
-}
-
 static enum strike_state begin_in_cluster(struct strike *strike)
 {
     int64_t down_ms = strike->staged ? TAKEOVER_MS : below(strike, NODE_DOWN_MAX_MS);
     strike->mend_at = strike->began + down_ms * 1000;
     switch (strike->fault) {
     case FAULT_MOVE_SLOT:
-        keep_holders(strike);
-        return begin_move(strike, false);
+        return begin_move(strike);
     case FAULT_KILL_REPLICA:
         take_down(strike, strike->replica);
         return STRIKE_LASTS;
     default:
         take_down(strike, strike->move.from);
         return allow_failover(strike, true) ? STRIKE_LASTS : STRIKE_FAILED;
+    }
+}
+
+/* On a busy machine, finding the masters can take longer than a holder stays. So a fault has met a
+ * held lock only if its key is still contested, and a staged fault waits for that. */
+static enum strike_state begin_at_holder(struct strike *strike, bool hurry)
+{
+    bool has_left = strike->key >= 0 && !target_is_contested(strike->work, strike->key);
+    bool may_wait = !hurry && now_us() < strike->began + HOLDER_WAIT_MS * INT64_C(1000);
+    strike->awaits_holder = has_left && strike->staged && may_wait;
+    if (strike->awaits_holder) {
+        return STRIKE_LASTS;
+    }
+
+    strike->key = has_left ? -1 : strike->key;
+    strike->began = now_us();
+    return begin_in_cluster(strike);
+}
+
+/* In a staged move, the holder must renew while its lock is parted from its fence, and again on
+ * the new master. */
+static void keep_holders(const struct strike *strike)
+{
+    if (strike->awaits_holder || (is_staged_move(strike) && !strike->mended)) {
+        targets_gather(strike->work, is_staged_move(strike));
     }
 }
 
@@ -224,7 +229,8 @@ enum strike_state strike_begin(struct strike *strike, int fault)
     strike->began = now_us();
     strike->mended = false;
     if (!is_quorum(strike->nodes)) {
-        return begin_in_cluster(strike);
+        keep_holders(strike);
+        return begin_at_holder(strike, false);
     }
     begin_in_quorum(strike);
     return STRIKE_LASTS;
@@ -264,7 +270,7 @@ enum strike_state strike_step(struct strike *strike, bool hurry)
 {
     keep_holders(strike);
     if (strike->awaits_holder) {
-        return begin_move(strike, hurry);
+        return begin_at_holder(strike, hurry);
     }
 
     if (strike->mended) {

@@ -27,7 +27,7 @@ struct strike {
     int fault;
     int64_t began;             /* microseconds */
     int64_t mend_at;
-    bool awaits_holder;        /* a staged move has not begun yet */
+    bool awaits_holder;        /* a staged fault has not begun yet */
     bool mended;
     int staged_moves;
     int replica;               /* of the master that serves the slot */
