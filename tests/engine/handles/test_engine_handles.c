@@ -248,7 +248,7 @@ TEST(a_handle_outlives_its_factory, WITH_FACTORY)
     run(EXPIRED);
     const dlock_error *why = dlock_why(&lost);
     end();
-    assert_string_equal(why->text, DLOCKI_SAYS_EXPIRED);
+    assert_string_equal(why->text, DLOCKI_SAYS_MAX_HOLD);
     assert_true(holds_nothing(&old));
     begin_with(ONE_SERVER, 0);
     assert_ptr_equal(the_factory->life, life);

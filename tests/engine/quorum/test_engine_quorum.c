@@ -705,6 +705,7 @@ TEST(max_hold_ms_counts_from_the_acquire_on_every_server)
     assert_int_equal(call->lost, 0);
     run(LEASE);
     assert_int_equal(call->lost, 1);
+    assert_mentions(dlock_why(&call->lock)->text, "max_hold_ms");
     assert_stored(".....");
     quorum_end();
 }

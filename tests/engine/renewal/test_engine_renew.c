@@ -906,6 +906,31 @@ TEST(a_lost_lock_does_not_blame_what_was_mended)
     }
 }
 
+TEST(a_lost_lock_blames_max_hold_ms_only_if_that_has_ended_it)
+{
+    enum { HEALTHY, PAUSED, OUTAGE, UNRENEWED, WAYS };
+    for (int way = 0; way < WAYS; way++) {
+        const dlock_options options = {
+            .expiry_ms = EXPIRY, .auto_renew = way != UNRENEWED, .max_hold_ms = 1500};
+        struct crowd *crowd = crowd_begin(1, LATENCY);
+        struct call *call = crowd_take(crowd, 0, "k", &options);
+        if (way == OUTAGE) {
+            world_answer(crowd->world, DLOCKI_COMMAND_EXTEND, "-LOADING x\r\n")->times = 0;
+        }
+
+        crowd->stopped[0] = way == PAUSED;
+        crowd_run(crowd, 3 * EXPIRY);
+        crowd->stopped[0] = false;
+        crowd_turn(crowd);
+
+        assert_no(dlock_release(&call->lock), &call->lock, DLOCK_LOST);
+        const char *text = dlock_why(&call->lock)->text;
+        assert_int_equal(strstr(text, "max_hold_ms") != NULL, way == HEALTHY);
+        assert_int_equal(strstr(text, "loading") != NULL, way == OUTAGE);
+        end(crowd);
+    }
+}
+
 /* Whoever renews by calls of his own reads in the log why that did not do. */
 TEST(a_lost_lock_says_why_an_extend_had_failed)
 {
