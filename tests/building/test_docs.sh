@@ -169,6 +169,22 @@ run 200 env -C "$work/first" sh -ec "$(block README.md 'cc ')"
 check "README.md's commands compile its C program without a message, and run it" \
     is "$status $(wc -l <"$out")" '0 1'
 check 'the C program of README.md acquires' says 'acquired, fence 1'
+# A reader puts long work into these samples, and may have no server yet.
+for sample in README-1.c README-2.c README-1.cc; do
+    check "$sample renews its lock" grep -qE 'auto_renew = true|\.renew\(\)' "$work/$sample"
+done
+redis set lock:orders:42 other >/dev/null
+for sample in README-1.c README-2.c README-1.cc; do
+    "$work/$sample.program" >"$work/$sample.said" 2>&1 &
+    waiters="${waiters:-} $!"
+done
+# shellcheck disable=SC2086 # words
+wait $waiters
+for sample in README-1.c README-2.c README-1.cc; do
+    check "$sample says why it has no lock" grep -q 'held' "$work/$sample.said"
+done
+redis del lock:orders:42 >/dev/null
+
 for first in README-2 preamble-1; do
     sed "s|unix://$socket|redis://127.0.0.1:port|" "$work/$first.c" >"$work/wrong.c"
     compiles "$first, with a wrong URL," "$work/wrong.c"
