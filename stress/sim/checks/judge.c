@@ -84,13 +84,24 @@ void judge_strike(struct world *world, struct server *server)
 }
 
 /* No client leaves a healthy master. But a call may end before its connection has carried a byte,
- * and a later call replaces that connection if its time-out has passed. */
+ * and a later call replaces that connection if its time-out has passed.
+ *
+ * After a lost connection, a factory takes a new id as soon as no lock has the old one, which may
+ * be much later. The inbox's channel has the id, so that costs one inbox. */
 void judge_giver_up(struct world *world, const struct socket *socket)
 {
+    struct client *client = &world->clients[socket->client];
+    if (socket->route.role == ROLE_MESSAGES && socket->host == world->fleet.master &&
+        socket->has_old_id && client->may_change_id) {
+        client->may_change_id = false;
+        return;
+    }
+    client->may_change_id = true;
+
     bool abandoned = !socket->used && world->now - socket->dialled_at >= ABANDONED_US;
     if (world->fleet.stands && socket->host == world->fleet.master && net_is_sound(socket) &&
         !abandoned && socket->route.role != ROLE_SCOUT && socket->connects_at > world->strict_at &&
-        !world->clients[socket->client].hurries) {
+        !client->hurries) {
         find(world, "client %d gives up a connection to the master for nothing", socket->client);
     }
 }

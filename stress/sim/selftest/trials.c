@@ -76,6 +76,29 @@ static bool closes_an_unused_connection(struct world *world, bool excuse)
     return closes_a_connection(world, false, excuse ? 5 * SECOND : 500 * MS);
 }
 
+static bool closes_an_inbox(struct world *world, bool has_new_id, bool has_lost_a_connection)
+{
+    struct socket *inbox = dial(world, 0);
+    world->strict_at = 0;
+    converse(world, inbox, PING);
+
+    inbox->route.role = ROLE_MESSAGES;
+    inbox->has_old_id = has_new_id;
+    world->clients[0].may_change_id = has_lost_a_connection;
+    judge_giver_up(world, inbox);
+    return world->broken;
+}
+
+static bool closes_an_inbox_after_a_loss(struct world *world, bool excuse)
+{
+    return closes_an_inbox(world, excuse, true);
+}
+
+static bool closes_an_inbox_for_a_new_id(struct world *world, bool excuse)
+{
+    return closes_an_inbox(world, true, excuse);
+}
+
 static bool is_delayed_into_the_calm(struct world *world, bool excuse)
 {
     pipe_hold(&dial(world, 0)->up, world->now + (excuse ? 2 * SECOND : MS), world->now);
@@ -483,6 +506,8 @@ static bool loses_its_master(struct world *world, bool excuse)
 static const struct trial fleet_trials[] = {
     {closes_an_old_connection, "the old connection that it closes was never used"},
     {closes_an_unused_connection, "the unused connection that it closes has timed out"},
+    {closes_an_inbox_after_a_loss, "the inbox that it closes has the factory's old id"},
+    {closes_an_inbox_for_a_new_id, "a lost connection has made the new id due"},
     {is_delayed_into_the_calm, "a delay outlasts the faults"},
     {has_a_stopped_master, "a stopped master is not replaced"},
     {is_moved_to_a_replica, "a new connection leads to a replica"},

@@ -232,7 +232,12 @@ static int sim_connect(void *world, const dlocki_address *address)
     bool counts = !continues_attempt(port->factory, address);
     enum role role = role_of(port->factory, address);
     int socket = names_connect(port->client, address_decode(address), counts, role);
-    return socket >= 0 ? SOCKET_FD + socket : socket;
+    if (socket < 0) {
+        return socket;
+    }
+
+    memcpy(port->client->world->sockets[socket].id, port->factory->id, sizeof port->factory->id);
+    return SOCKET_FD + socket;
 }
 
 static struct socket *socket_at(void *world, int fd)
@@ -329,8 +334,10 @@ static void sim_close(void *world, int fd)
     if (fd >= SOCKET_FD && fd < TIMER_FD) {
         const dlock_factory *factory = client->factories[port->server];
         if (client->pid != 0 && factory != NULL && !factory->closing) {
-            socket_at(world, fd)->given_up_at = client->world->now;
-            judge_giver_up(client->world, socket_at(world, fd));
+            struct socket *socket = socket_at(world, fd);
+            socket->given_up_at = client->world->now;
+            socket->has_old_id = strcmp(socket->id, factory->id) != 0;
+            judge_giver_up(client->world, socket);
         }
         net_close(port->client->world, socket_at(world, fd));
     } else if (fd < SOCKET_FD) {

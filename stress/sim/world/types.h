@@ -204,6 +204,8 @@ struct socket {
     bool open;                                    /* the client has it                         */
     bool served;                                  /* the server has it                         */
     bool is_inbox;
+    char id[17];                                  /* its factory's, when it was dialled        */
+    bool has_old_id;                              /* the factory has another when it closes it */
     bool proven;                                  /* a command about a lock has succeeded      */
     int64_t subscribed_at;                        /* the last time                             */
     bool reset;                                   /* its end is an error, not an end of file   */
@@ -405,6 +407,7 @@ struct client {
     bool alive;
     bool blocks;                                  /* it calls the blocking verbs               */
     bool hurries;                                 /* it had a lease shorter than QUICK_MS      */
+    bool may_change_id;                           /* a connection has ended since it last did  */
     bool leaves;                                  /* it is to close its factories              */
     int breaks;                                   /* it is to dlock_break that lock; from 1    */
     int64_t blocked_at;                           /* the last call that no hand had part in    */
