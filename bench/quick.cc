@@ -3,7 +3,7 @@
  * The other benchmarks say how fast it is, and want the machine for themselves. This one takes
  * half a minute, among other programs, and knows only what comes out the same again:
  *
- * - What is counted one by one: heap allocations, and commands.
+ * - What is counted one by one: heap allocations, commands, and system calls.
  * - Instructions, of the client and of the server. Valgrind's callgrind runs the program on a
  *   processor of its own making, and counts only in the functions that it is told: so start-up is
  *   not in it, and neither is what a server does by its clock.
@@ -24,6 +24,7 @@
 #include "layer.h"
 #include "listing.h"
 #include "questions.h"
+#include "system_calls.h"
 
 #include <climits>
 #include <cmath>
@@ -62,6 +63,7 @@ enum {
     INSTRUCTIONS_STATS,
     ALLOCATIONS,
     COMMANDS,
+    SYSTEM_CALLS,
     SERVER_INSTRUCTIONS,
     SERVER_INSTRUCTIONS_CONTENDED,
     SERVER_INSTRUCTIONS_EXTEND,
@@ -97,6 +99,7 @@ figure figures[FIGURES] = {
     {"instructions_stats", 2, NAN, "", "", ""},
     {"allocations", 0, NAN, "", "", ""},
     {"commands", 2, NAN, "", "", ""},
+    {"system_calls", 0, NAN, "", "", ""},
     {"server_instructions", 0, NAN, "", "", ""},
     {"server_instructions_contended", 0, NAN, "", "", ""},
     {"server_instructions_extend", 0, NAN, "", "", ""},
@@ -467,6 +470,7 @@ namespace {
 /* How this program calls itself. */
 const char *const CLIENTS[] = {"--default", "--no-fence",   "--crowded", "--lock",
                                "--mutex",   "--like-mutex", "--among"};
+const char TRACED[] = "--traced";
 
 /* Each of the three figures is counted beside few calls, and then beside many. */
 bool run_among(const char *url)
@@ -521,13 +525,6 @@ int be_counted(const std::string &way, const char *url)
     return good ? 0 : 1;
 }
 
-void become(void *words, size_t)
-{
-    bench::execute(*static_cast<const std::vector<std::string> *>(words));
-    perror("env");
-    _exit(127);
-}
-
 /* In all these ways at once. */
 bool count_client(const bench::server &server)
 {
@@ -536,13 +533,16 @@ bool count_client(const bench::server &server)
         failure = std::string("/proc/self/exe: ") + strerror(errno);
         return false;
     }
+    if (!bench::count_system_calls(server, {self, TRACED}, &figures[SYSTEM_CALLS].now)) {
+        return false;
+    }
     bench::children all;
     bool good = true;
     for (const char *way : CLIENTS) {
         std::vector<std::string> words =
             callgrind(server.directory() + "/client" + way, "--toggle-collect=quick_counted*");
         words.insert(words.end(), {"--dump-after=quick_counted_among", self, way, server.url()});
-        good = good && all.start(become, &words);
+        good = good && all.start(bench::become, &words);
     }
     if (!good || !all.end_well()) {
         failure = "callgrind did not run this program to its end";
@@ -761,6 +761,9 @@ int main(int argc, char **argv)
         if (argc == 3 && strcmp(argv[1], way) == 0) {
             return be_counted(way, argv[2]);
         }
+    }
+    if (argc == 3 && strcmp(argv[1], TRACED) == 0) {
+        return bench::take_turns(argv[2], bench::TRACED_HAND_OFFS) ? 0 : 1;
     }
     if (argc != 2 || argv[1][0] == '-') {
         bool asked = argc == 2 && strcmp(argv[1], "--help") == 0;

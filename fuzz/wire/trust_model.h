@@ -163,7 +163,7 @@ static inline void trust_move_check(struct trust_case *run, const struct trust_m
 
     const bool is_recognized =
         move->kind == SITE_MASTER && move->server == 0 && (run->sites.have_ids || move->waits);
-    FUZZ_CHECK(!works || run->sites.granted_at == (is_recognized ? 0 : 1));
+    FUZZ_CHECK(!works || run->sites.granted_at == (is_recognized && !is_overdue ? 0 : 1));
 }
 
 static inline bool trust_is_connected(const struct trust_case *run, int64_t opened_by)

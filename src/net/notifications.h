@@ -48,6 +48,17 @@ static bool dlocki_inbox_was_misled(const dlocki_link *inbox, const dlocki_endin
     return is_elsewhere && !is_denied && end->event != DLOCKI_EVENT_CUT;
 }
 
+/* Has the server turned the inbox away as it does every command, for a while? */
+static bool dlocki_inbox_met_outage(const dlocki_link *inbox)
+{
+    dlocki_verdict last = DLOCK_INIT;
+    if (dlocki_is_up(inbox) && inbox->reply.type == REDIS_REPLY_ERROR) {
+        dlocki_classify(inbox->reply.text, &last);
+    }
+    return last.cause == DLOCKI_CAUSE_LOADING || last.cause == DLOCKI_CAUSE_BUSY ||
+           last.cause == DLOCKI_CAUSE_ORPHAN;
+}
+
 /* The inbox has failed before it was subscribed. Without a refusal, that says something about
  * SUBSCRIBE only if it happens repeatedly, and while the server replies to other commands.
  * `said` is the reason that the server gave, or NULL. */

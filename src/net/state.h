@@ -142,6 +142,7 @@ typedef struct dlocki_link {
     int64_t worked_at;         /* when the last command that has a reply was sent           */
     int64_t last_ms;           /* the last round-trip time                                  */
     int64_t trip_ms;           /* the shorter of the last two                               */
+    int64_t login_ms;          /* the round trip of the last handshake on trial             */
     uint64_t opened_for;       /* the last call (_arrival) before it was opened             */
     bool unseen;               /* it is being read for the first time after an idle period  */
     void *tls;                 /* SSL *; NULL = there is none, or not yet                   */
@@ -210,7 +211,7 @@ typedef struct dlocki_node {
     dlocki_link *links[DLOCKI_LINKS];   /* commands, inbox, sentinels, scout            */
     dlocki_link *scout;        /* see net/scout.h; NULL until one is needed             */
     int64_t follow_at;         /* of the latest round after a move, in net/holders.h    */
-    int64_t shares_until;      /* an address was silent, so others get less time        */
+    int64_t shares_until;      /* a reply has timed out, so addresses get less time     */
     dlocki_acks *acks;         /* NULL unless config.replicas is set                    */
     bool spoke;                /* bytes were received on some link                      */
     bool refuses_login;        /* for the command: it has, and has served no lock since */

@@ -127,6 +127,25 @@ TEST(two_broken_connections_prove_nothing)
     scene_end();
 }
 
+/* Such a server turns every command away, and the waiter must queue again soon after that ends. */
+TEST(a_server_that_is_not_ready_is_not_taken_for_one_without_notifications)
+{
+    static const char *const replies[] = {"-LOADING data\r\n", "-BUSY script\r\n",
+                                          "-MASTERDOWN link\r\n"};
+    for (size_t i = 0; i < COUNT(replies); i++) {
+        ghost_hold(begin(), "k", AGES);
+        world_answer(&the_world, DLOCKI_COMMAND_SUBSCRIBE, replies[i])->times = 7;
+        ask_for(0, PATIENT);
+
+        run(7 * DLOCKI_PAUSE_MAX_MS);
+        assert_int_equal(world_ticket_count(&the_world), 1);
+        assert_int_equal(mute.count, 0);
+        ghost_release(&the_world);
+        run(SETTLE);
+        scene_end();
+    }
+}
+
 /* A proxy without a server accepts every connection, and closes it. */
 TEST(an_outage_is_not_taken_for_missing_notifications)
 {

@@ -131,6 +131,23 @@ TEST(copies_pause_for_different_times)
     scene_end();
 }
 
+/* It is a system call, and the owner has the system's bytes already. */
+TEST(a_waiter_pauses_without_new_random_bytes)
+{
+    const dlock_options polls = {.expiry_ms = LEASE, .wait_ms = 5000, .no_queue = true};
+    crowd_begin(1, LATENCY);
+    ghost_hold(&the_world, "k", AGES);
+    ask_for(0, &polls);
+    run(SETTLE);
+
+    const uint64_t seed = the_world.seed;
+    run(4000);
+    assert_true(seen_count(ASK) > 10);
+    assert_true(the_world.seed == seed);
+    run(2000);
+    scene_end();
+}
+
 /* ------------------------------------------------------------------------- when the id changes */
 
 /* Acquires and releases, and stores the id in the owner. */

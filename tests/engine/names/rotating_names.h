@@ -87,4 +87,27 @@ TEST(our_server_at_the_new_address_sets_no_limit_of_30_s)
     pods_end();
 }
 
+/* An operator replaces the proxy, and switches the old one off when its clients have left. */
+TEST(an_address_that_has_left_the_name_is_left_after_30_s)
+{
+    dlock_factory *factory = begin("redis://db");
+    struct call *holder = holder_in(0, BRIEF);
+    const dlocki_address old = *dlocki_link_address(&factory->node.link);
+    dns.second_family[OLD] = AF_INET;
+    dns.has_only_second = true;
+
+    run_unlogged(MISSING - 1000);
+    assert_true(dlocki_is_address(dlocki_link_address(&factory->node.link), &old));
+
+    run_unlogged(3 * FOLLOWS);
+    assert_false(dlocki_is_address(dlocki_link_address(&factory->node.link), &old));
+    assert_false(dlocki_is_address(dlocki_link_address(&factory->node.inbox), &old));
+
+    const int connects = the_world.connects;
+    run_unlogged(MINUTE);
+    assert_int_equal(the_world.connects, connects);
+    assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
 #endif /* NAMES_ROTATING_NAMES */

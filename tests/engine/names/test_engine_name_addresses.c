@@ -527,6 +527,41 @@ TEST(a_server_that_freezes_later_is_left)
     pods_end();
 }
 
+/* The addresses lead to proxies before one server. The lease outlasts one timeout, and not two. */
+TEST(a_holder_leaves_a_frozen_proxy_after_one_timeout)
+{
+    pods_build(3, 3);
+    struct model *const own[2] = {server_at(1)->model, server_at(2)->model};
+    server_at(1)->model = server_at(2)->model = server_at(0)->model;
+    dns_join("redis://db");
+    struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 2700, .auto_renew = true});
+
+    several_stop(0);
+    run(5000);
+    assert_true(dlock_is_acquired(&holder->lock));
+
+    server_at(1)->model = own[0];
+    server_at(2)->model = own[1];
+    pods_end();
+}
+
+/* A firewall has forgotten the idle connection, so its silence is no reason for haste. */
+TEST(a_slow_login_after_a_forgotten_connection_gets_its_time)
+{
+    pods_build(4, 4);
+    dns_join("redis://db");
+    several_fault(0, FAULT_DELAY, DLOCKI_COMMAND_PING)->delay_ms = 700;
+    locks_at(0);
+    run(2 * DLOCKI_IDLE_MS);
+
+    several_fault(0, FAULT_DEAF, ANY_COMMAND);
+    for (int server = 0; server < 4; server++) {
+        several_fault(server, FAULT_DELAY, DLOCKI_COMMAND_PING)->delay_ms = 700;
+    }
+    locks_within(BOUND, ONCE);
+    pods_end();
+}
+
 /* Each takes longer than its share of the time, and less than the whole. */
 TEST(slow_servers_are_not_taken_for_frozen_ones)
 {
