@@ -555,10 +555,9 @@ TEST(a_slow_login_after_a_forgotten_connection_gets_its_time)
     run(2 * DLOCKI_IDLE_MS);
 
     several_fault(0, FAULT_DEAF, ANY_COMMAND);
-    for (int server = 0; server < 4; server++) {
-        several_fault(server, FAULT_DELAY, DLOCKI_COMMAND_PING)->delay_ms = 700;
-    }
-    locks_within(BOUND, ONCE);
+    several_fault(0, FAULT_DELAY, DLOCKI_COMMAND_PING)->delay_ms = 700;
+    locks_at(0);
+    assert_int_equal(the_world.connects, 2);
     pods_end();
 }
 
