@@ -308,7 +308,7 @@ struct dlock_lock {
  * host. docs/reference.md lists the options, and the strings of other clients that work too.
  * `config` and `error` may be NULL. Thread-safe. Returns NULL on failure.
  * Errors: ARGUMENT MEMORY; UNREACHABLE if the system has no descriptors or random bytes; REFUSED if
- * OpenSSL has been shut down. */
+ * OpenSSL has been shut down, or cannot work with its configuration. */
 DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *config,
                                         dlock_error *error);
 

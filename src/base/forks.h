@@ -87,10 +87,18 @@ static void dlocki_fork_child(void)
     dlocki_store_instant(&dlocki_forks.running, 0);
 }
 
+/* pthread_atfork() registers handlers under the key of their module, and dlclose() removes them by
+ * that key. Both rely on the compiler's start files, which a module that is linked with plain ld
+ * lacks. So dlock calls the two functions of glibc itself, with its own key. */
+int dlocki_handlers_add(void (*prepare)(void), void (*parent)(void), void (*child)(void),
+                        void *key) __asm__("__register_atfork");
+void dlocki_handlers_remove(void *key) __asm__("__cxa_finalize");
+
 /* At the first lookup it would be too late: a fork that has begun runs no new handler. */
 static DLOCKI_ATTRIBUTE((constructor)) void dlocki_forks_watch(void)
 {
-    (void)pthread_atfork(dlocki_fork_prepare, dlocki_fork_parent, dlocki_fork_child);
+    (void)dlocki_handlers_add(dlocki_fork_prepare, dlocki_fork_parent, dlocki_fork_child,
+                              &dlocki_forks);
 }
 
 /* dlclose() must not unmap a handler in which another thread naps. */
@@ -99,6 +107,7 @@ static DLOCKI_ATTRIBUTE((destructor)) void dlocki_forks_await(void)
     for (int ms = 0; ms < DLOCKI_FORK_WAIT_MS && dlocki_is_running(DLOCKI_ONE_FORK); ms++) {
         dlocki_nap_unnoticed();
     }
+    dlocki_handlers_remove(&dlocki_forks);
 }
 
 /* For a numeric address getaddrinfo takes none of the resolver's locks. */

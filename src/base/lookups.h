@@ -8,6 +8,7 @@
 #include "base/descriptors.h"
 #include "base/system.h"
 #include "base/scan.h"
+#include "base/modules.h"
 #include "base/forks.h"
 
 /* The errno for an error of getaddrinfo, which has just returned. */
@@ -172,7 +173,7 @@ static void dlocki_lookup_drop(void *context, void *begun, bool forked)
     if (!forked) {
         dlocki_lookup_linger(context, lookup);
         if (dlocki_swap(&lookup->state, DLOCKI_LOOKUP_RUNS, DLOCKI_LOOKUP_DROPPED)) {
-            dlocki_code_keep();
+            dlocki_module_keep(__func__);   /* the thread still runs this code */
             dlocki_thread_detach(thread);
             return;
         }

@@ -13,15 +13,27 @@
     ((failed) == EAI_SYSTEM || errno == EMFILE || errno == ENFILE)
 
 /* DLOCKI_CLOCK keeps running during suspend, as the server's clock does. */
+static inline bool dlocki_clock_read(struct timespec *at)
+{
+    return clock_gettime(DLOCKI_CLOCK, at) == 0 || clock_gettime(CLOCK_MONOTONIC, at) == 0;
+}
+
 static int64_t dlocki_now(void *context)
 {
     struct timespec at;
     (void)context;
 
-    if (clock_gettime(DLOCKI_CLOCK, &at) != 0 && clock_gettime(CLOCK_MONOTONIC, &at) != 0) {
+    if (!dlocki_clock_read(&at)) {
         return DLOCKI_NEVER;   /* without a clock, every lease counts as expired */
     }
     return (int64_t)at.tv_sec * 1000 + (int64_t)at.tv_nsec / 1000000;
+}
+
+/* The same clock in its finest unit, or 0. */
+static uint64_t dlocki_ticks(void)
+{
+    struct timespec at;
+    return dlocki_clock_read(&at) ? (uint64_t)at.tv_sec * 1000000000 + (uint64_t)at.tv_nsec : 0;
 }
 
 /* A sandbox may forbid getrandom and still have the device. */
@@ -50,9 +62,8 @@ static bool dlocki_random_device(unsigned char *bytes, size_t count)
 }
 
 /* Cryptographically secure bytes. Fails rather than use a weaker source. */
-static bool dlocki_random(void *context, unsigned char *bytes, size_t count)
+static bool dlocki_random_system(unsigned char *bytes, size_t count)
 {
-    (void)context;
     while (count > 0) {
 #ifdef DLOCKI_BSD
         size_t piece = count < 256 ? count : 256;   /* the limit of getentropy */

@@ -1,4 +1,5 @@
-/* Chooses the files for the real system, and adds the waker for systems without eventfd. */
+/* Chooses the files for the real system. Adds the waker for systems without eventfd, and mixes the
+ * clock into the random bytes. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -37,3 +38,19 @@ static int dlocki_wake_fd(void *context)
     return -ENOSYS;
 }
 #endif
+
+/* Copies of a virtual machine get the same bytes if their kernels do not know that they are copies.
+ * But they hardly read the clock at the same tick. */
+static bool dlocki_random(void *context, unsigned char *bytes, size_t count)
+{
+    (void)context;
+    if (!dlocki_random_system(bytes, count)) {
+        return false;
+    }
+
+    uint64_t ticks = dlocki_ticks();
+    for (size_t i = 0; i < count && ticks != 0; i++, ticks >>= 8) {
+        bytes[i] ^= (unsigned char)ticks;
+    }
+    return true;
+}

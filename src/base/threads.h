@@ -85,28 +85,6 @@ static int dlocki_thread_open(void *argument, dlocki_thread *thread, void *(*run
     (void)pthread_sigmask(SIG_SETMASK, &kept, NULL);
     return failed;
 }
-
-#ifdef __GLIBC__
-/* Weak, because before glibc 2.34 these need -ldl. dladdr is also hidden without _GNU_SOURCE. */
-static int dlocki_dladdr(const void *, void *) __attribute__((weakref("dladdr")));
-static void *dlocki_dlopen(const char *, int) __attribute__((weakref("dlopen")));
-#endif
-
-/* If this code is in a shared library, dlclose() must not unmap it under a running thread. */
-static void dlocki_code_keep(void)
-{
-#if defined(__GLIBC__)
-    const char *info[4];   /* a Dl_info, which begins with the name of the file */
-    if (dlocki_dladdr != NULL && dlocki_dlopen != NULL && dlocki_dladdr(__func__, info) != 0) {
-        (void)dlocki_dlopen(info[0], RTLD_LAZY | RTLD_NOLOAD);
-    }
-#elif !defined(__linux__)   /* musl never unmaps a library */
-    Dl_info info;
-    if (dladdr(__func__, &info) != 0) {
-        (void)dlopen(info.dli_fname, RTLD_LAZY | RTLD_LOCAL | RTLD_NOLOAD);
-    }
-#endif
-}
 #endif
 #endif
 

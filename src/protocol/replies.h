@@ -244,6 +244,19 @@ static bool dlocki_reader_is_compatible(const void *reader, const void *function
     return false;
 }
 
+/* hiredis exports the functions of its string library, sds, so those of the program replace them.
+ * If they have another layout, a new reader loses what it is fed. These calls also bind the
+ * other functions now, before the program can load another hiredis. */
+static bool dlocki_reader_loses_bytes(redisReader *reader)
+{
+    const bool loses_bytes = redisReaderFeed(reader, "+", 1) == REDIS_OK && reader->len != 1;
+    if (!loses_bytes) {
+        void *parsed;
+        (void)redisReaderGetReply(reader, &parsed);
+    }
+    return loses_bytes;
+}
+
 /* Refuses an incompatible hiredis. Without memory it cannot tell, and leaves that to the readers
  * of the connections. */
 static bool dlocki_hiredis_check(dlock_error *error)
@@ -256,14 +269,15 @@ static bool dlocki_hiredis_check(dlock_error *error)
     }
 
     bool is_compatible = dlocki_reader_is_compatible(reader, &none);
-    if (is_compatible) {
-        /* These calls bind the other functions now, before the program can load another hiredis. */
-        void *parsed;
-        (void)redisReaderFeed(reader, "", 0);
-        (void)redisReaderGetReply(reader, &parsed);
-    }
+    bool has_foreign_sds = is_compatible && dlocki_reader_loses_bytes(reader);
     redisReaderFree(reader);
 
+    if (has_foreign_sds) {
+        return dlocki_say_argument(
+            error, "hiredis cannot work, because this program has its own functions named sds..., "
+                   "which replace those of hiredis. Rename or hide them, or use a libdlock that "
+                   "contains its own hiredis.");
+    }
     return is_compatible ||
            dlocki_say(error, DLOCK_ARGUMENT, 0,
                       "dlock was compiled for hiredis %d.%d.%d, but this process has an "

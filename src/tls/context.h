@@ -2,6 +2,7 @@
 #pragma once
 #include "base/config.h"
 #include "base/errors.h"
+#include "base/modules.h"
 #include "url/url.h"
 #include "factory/factory.h"
 #include "tls/base.h"
@@ -146,13 +147,34 @@ static bool dlocki_tls_configure(dlocki_tls *tls, bool insecure)
     (void)BIO_meth_set_write(tls->method, dlocki_bio_write);
     (void)BIO_meth_set_read(tls->method, dlocki_bio_read);
     (void)BIO_meth_set_ctrl(tls->method, dlocki_bio_control);
-    (void)SSL_CTX_set_min_proto_version(tls->context, TLS1_2_VERSION);
+    if (SSL_CTX_get_min_proto_version(tls->context) < TLS1_2_VERSION) {   /* see openssl.cnf */
+        (void)SSL_CTX_set_min_proto_version(tls->context, TLS1_2_VERSION);
+    }
     (void)SSL_CTX_set_options(tls->context, SSL_OP_NO_RENEGOTIATION);
     (void)SSL_CTX_set_mode(tls->context,
                            SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
     SSL_CTX_set_read_ahead(tls->context, 1);   /* one system call for a record, not two */
     SSL_CTX_set_verify(tls->context, insecure ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, NULL);
     return true;
+}
+
+/* Says why dlocki_tls_configure has failed, and empties OpenSSL's error queue. OpenSSL reports some
+ * faults of its configuration only to the first caller, so the queue may be empty already. */
+static bool dlocki_say_unconfigured(const dlocki_tls *tls, dlock_error *error)
+{
+    const char *reason = NULL;
+    bool lacks_memory = tls == NULL || tls->method == NULL;
+    for (unsigned long code = ERR_get_error(); code != 0; code = ERR_get_error()) {
+        lacks_memory = lacks_memory || ERR_GET_REASON(code) == ERR_R_MALLOC_FAILURE;
+        reason = reason != NULL ? reason : ERR_reason_error_string(code);
+    }
+
+    if (lacks_memory) {
+        return dlocki_say_memory(error);
+    }
+    return dlocki_say(error, DLOCK_REFUSED, 0,
+                      "OpenSSL cannot set up TLS (%s): check openssl.cnf and its providers.",
+                      reason != NULL ? reason : "it gives no reason");
 }
 
 static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dlock_error *error)
@@ -163,12 +185,20 @@ static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dl
     if (!dlocki_tls_usable()) {
         return dlocki_say(error, DLOCK_REFUSED, 0, "The server %s.", dlocki_says_shut_down);
     }
+
+    /* OpenSSL's code runs when a thread that has used it ends, and a plugin may contain OpenSSL. */
+    dlocki_module_keep(OpenSSL_version(OPENSSL_VERSION));
+
+    ERR_clear_error();   /* the program's errors are not the reason for a failure here */
     tls = (dlocki_tls *)OPENSSL_zalloc(sizeof *tls);
     factory->tls = tls;
-    opened = tls != NULL && dlocki_tls_configure(tls, factory->tls_insecure) &&
-             dlocki_tls_load(tls, words);
+    if (tls == NULL || !dlocki_tls_configure(tls, factory->tls_insecure)) {
+        return dlocki_say_unconfigured(tls, error);
+    }
+
+    opened = dlocki_tls_load(tls, words);
     ERR_clear_error();
-    faulty = tls != NULL ? dlocki_tls_faulty(tls) : -1;
+    faulty = dlocki_tls_faulty(tls);
     if (faulty < 0) {
         return opened || dlocki_say_memory(error);
     }

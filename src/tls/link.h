@@ -8,8 +8,8 @@
 #include "tls/context.h"
 
 /* Why the server's certificate is refused, or the server refuses ours; NULL = neither happened.
- * For a rare fault it sets `detail` to OpenSSL's words. */
-static const char *dlocki_tls_says(long verified, int reason, const char **detail)
+ * For a rare fault it sets `detail` to OpenSSL's words. `minimum` is our oldest version of TLS. */
+static const char *dlocki_tls_says(long verified, int reason, long minimum, const char **detail)
 {
     switch (verified) {
     case X509_V_OK:
@@ -53,7 +53,9 @@ static const char *dlocki_tls_says(long verified, int reason, const char **detai
         return "wants a client certificate that it trusts: tls_cert_file and tls_key_file";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
-        return "speaks only versions of TLS before 1.2";
+        return minimum > TLS1_2_VERSION
+                   ? "speaks only versions of TLS before 1.3, the MinProtocol of openssl.cnf"
+                   : "speaks only versions of TLS before 1.2";
     default:
         return NULL;
     }
@@ -64,7 +66,8 @@ static const char *dlocki_tls_says(long verified, int reason, const char **detai
 static const char *dlocki_tls_explain(dlocki_tls *tls, long verified, int reason)
 {
     const char *detail = "";
-    const char *says = dlocki_tls_says(verified, reason, &detail);
+    const long minimum = SSL_CTX_get_min_proto_version(tls->context);
+    const char *says = dlocki_tls_says(verified, reason, minimum, &detail);
     int faulty = dlocki_tls_faulty(tls);
     if (says == NULL) {
         return NULL;

@@ -19,9 +19,15 @@ static int64_t dlocki_now(void *context)
            ticks.QuadPart % rate.QuadPart * 1000 / rate.QuadPart;
 }
 
-static bool dlocki_random(void *context, unsigned char *bytes, size_t count)
+/* The same clock in its finest unit, or 0. */
+static uint64_t dlocki_ticks(void)
 {
-    (void)context;
+    LARGE_INTEGER ticks;
+    return QueryPerformanceCounter(&ticks) ? (uint64_t)ticks.QuadPart : 0;
+}
+
+static bool dlocki_random_system(unsigned char *bytes, size_t count)
+{
     return BCryptGenRandom(NULL, bytes, (ULONG)count, BCRYPT_USE_SYSTEM_PREFERRED_RNG) == 0;
 }
 

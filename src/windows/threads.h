@@ -51,12 +51,3 @@ static int dlocki_thread_open(void *argument, dlocki_thread *thread, void *(*run
     thread->handle = (HANDLE)_beginthreadex(NULL, 0, dlocki_thread_main, thread, 0, &thread->id);
     return thread->handle != NULL ? 0 : EAGAIN;
 }
-
-/* If this code is in a DLL, FreeLibrary must not unmap it under a running thread. */
-static void dlocki_code_keep(void)
-{
-    static const WCHAR inside[1] = {0};
-    HMODULE module;
-    (void)GetModuleHandleExW(GET_MODULE_HANDLE_EX_FLAG_FROM_ADDRESS | GET_MODULE_HANDLE_EX_FLAG_PIN,
-                             inside, &module);
-}

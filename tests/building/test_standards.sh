@@ -38,6 +38,11 @@ for compiler in g++ clang++; do
     refuses $compiler -std=c++98 'C++11 or later'
 done
 
+mkdir -p "$work/old/hiredis"
+printf '#define HIREDIS_MAJOR 0\n#define HIREDIS_MINOR 11\n' >"$work/old/hiredis/hiredis.h"
+run 60 gcc -I. -I"$work/old" -E -o /dev/null "$work/program.c"
+check 'a hiredis that is too old is named' says 'hiredis is too old'
+
 # hiredis as Debian builds it is for glibc; of that it needs two functions that musl does not have.
 cat >"$work/glibc.c" <<'END'
 #include <stdarg.h>

@@ -312,11 +312,11 @@ TEST(each_reason_says_what_helps)
         {X509_V_OK, SSL_R_TLSV1_ALERT_PROTOCOL_VERSION, "1.2"},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
-        assert_non_null(
-            strstr(dlocki_tls_says(cases[i].verified, cases[i].reason, &(const char *){""}),
-                   cases[i].word));
+        const char *says = dlocki_tls_says(cases[i].verified, cases[i].reason, TLS1_2_VERSION,
+                                           &(const char *){""});
+        assert_non_null(strstr(says, cases[i].word));
     }
-    assert_null(dlocki_tls_says(X509_V_OK, 0, NULL));
+    assert_null(dlocki_tls_says(X509_V_OK, 0, TLS1_2_VERSION, NULL));
 }
 
 /* ----------------------------------------------------------------------- what OpenSSL allocates */

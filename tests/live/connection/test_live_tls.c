@@ -226,6 +226,68 @@ TEST(each_certificate_that_does_not_do_is_told_apart)
     }
 }
 
+/* Applies a line as if the system's openssl.cnf had it. That lasts, so only a child does it. */
+static void configure_openssl(const char *section, const char *line)
+{
+    char text[256];
+    (void)snprintf(text, sizeof text,
+                   "openssl_conf = all\n[all]\nssl_conf = ssl\nalg_section = algorithms\n"
+                   "[ssl]\nsystem_default = tls\n[tls]\nMinProtocol = None\n"
+                   "[algorithms]\n[%s]\n%s\n",
+                   section, line);
+
+    CONF *configuration = NCONF_new(NULL);
+    BIO *input = BIO_new_mem_buf(text, -1);
+    child_check(OPENSSL_init_ssl(OPENSSL_INIT_LOAD_CONFIG, NULL) == 1);
+    child_check(NCONF_load_bio(configuration, input, NULL) == 1);
+    child_check(CONF_modules_load(configuration, NULL, 0) == 1);
+    BIO_free(input);
+    NCONF_free(configuration);
+}
+
+static int child_follows_the_minimum(void *url)
+{
+    const dlock_config config = trusting();
+    configure_openssl("tls", "MinProtocol = TLSv1");
+    dlock_factory *factory = dlock_open(url, &config, NULL);
+    const dlocki_tls *tls = factory->tls;
+    child_check(SSL_CTX_get_min_proto_version(tls->context) == TLS1_2_VERSION);
+    dlock_close(factory);
+
+    configure_openssl("tls", "MinProtocol = TLSv1.3");
+    factory = dlock_open(url, &config, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    child_check(!dlock_acquire(factory, &lock, "k", &waits));
+    child_check(dlock_why(&lock)->code == DLOCK_REFUSED);
+    child_check(strstr(dlock_why(&lock)->text, "before 1.3") != NULL);
+    dlock_close(factory);
+    return 0;
+}
+
+TEST(the_minimum_version_of_the_system_is_raised_but_never_lowered)
+{
+    struct peer peer;
+    peer_start(&peer, &server_good, "no", "TLSv1.2");
+    assert_int_equal(child_wait(child_start(child_follows_the_minimum, peer.url)), 0);
+    peer_stop(&peer);
+}
+
+static int child_has_no_algorithms(void *url)
+{
+    dlock_error error;
+    configure_openssl("algorithms", "default_properties = provider=absent");
+    child_check(dlock_open(url, NULL, &error) == NULL);
+    child_check(error.code == DLOCK_REFUSED && strstr(error.text, "openssl.cnf") != NULL);
+    child_check(ERR_peek_error() == 0);
+    return 0;
+}
+
+TEST(an_openssl_that_cannot_work_is_named)
+{
+    char url[] = "rediss://localhost";   /* it never connects */
+    assert_int_equal(child_wait(child_start(child_has_no_algorithms, url)), 0);
+}
+
 TEST(a_server_that_wants_a_certificate_says_so)
 {
     static const char *const protocols[] = {"TLSv1.2", "TLSv1.3"};

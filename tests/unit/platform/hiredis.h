@@ -55,6 +55,21 @@ TEST(a_hiredis_without_memory_is_not_refused, NULL, use_real_hiredis)
     dlock_close(factory);
 }
 
+TEST(a_hiredis_that_gets_the_programs_own_sds_is_refused, NULL, use_real_hiredis)
+{
+    dlock_error error;
+    other_hiredis.has_foreign_sds = true;
+    assert_null(dlock_open("unix:///unused.sock", NULL, &error));
+    assert_int_equal(error.code, DLOCK_ARGUMENT);
+    assert_non_null(strstr(error.text, "sds"));
+    assert_int_equal(error.text[strlen(error.text) - 1], '.');
+
+    other_hiredis.cannot_grow = true;   /* without memory, an empty buffer proves nothing */
+    dlock_factory *factory = dlock_open("unix:///unused.sock", NULL, NULL);
+    assert_non_null(factory);
+    dlock_close(factory);
+}
+
 TEST(a_connection_uses_no_reader_of_another_hiredis, NULL, use_real_hiredis)
 {
     dlocki_reply reply;

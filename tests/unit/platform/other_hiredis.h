@@ -9,6 +9,8 @@
 
 static struct {
     bool has_no_memory;
+    bool has_foreign_sds; /* hiredis then finds its buffer empty */
+    bool cannot_grow;
     bool is_other; /* false: the real hiredis */
     redisReader readers[2]; /* room for a larger reader */
     size_t places[2];       /* where the reader's memory has the address of the functions */
@@ -35,7 +37,10 @@ static redisReader *other_reader_create(redisReplyObjectFunctions *functions)
 static int other_reader_feed(redisReader *reader, const char *bytes, size_t count)
 {
     assert_ptr_not_equal(reader, other_hiredis.readers);
-    return redisReaderFeed(reader, bytes, count);
+    if (other_hiredis.cannot_grow) {
+        return REDIS_ERR;
+    }
+    return redisReaderFeed(reader, bytes, other_hiredis.has_foreign_sds ? 0 : count);
 }
 
 static void other_reader_free(redisReader *reader)

@@ -69,6 +69,14 @@ static void real_system(void)
     fake_time.on = false;
 }
 
+static void stop_the_clock_at(int64_t ns)
+{
+    memset(&fake_time, 0, sizeof fake_time);
+    fake_time.on = true;
+    fake_time.at.tv_sec = (time_t)(ns / 1000000000);
+    fake_time.at.tv_nsec = (long)(ns % 1000000000);
+}
+
 /* Each byte is one that a source gave, in order, and no byte beside them is touched. */
 TEST(randomness_comes_from_the_kernel_or_not_at_all)
 {
@@ -80,6 +88,7 @@ TEST(randomness_comes_from_the_kernel_or_not_at_all)
         size_t at;
         memset(bytes, 0xee, sizeof bytes);
         fake_system(&is->getrandom, &is->open, &is->read);
+        stop_the_clock_at(0);
         answer = dlocki_random(NULL, bytes + 1, 32);
         real_system();
         if (answer != is->answer) {
@@ -113,6 +122,38 @@ TEST(no_bytes_need_no_randomness)
 static const source works = GIVES(ALL);
 static const source fails = GIVES(-ENOSYS);
 static const source absent = GIVES(-ENOENT);
+
+/* Draws `count` bytes, which the kernel numbers from 1. No byte beside them may be touched. */
+static void draw_at(int64_t ns, const source *getrandom_does, unsigned char *to, size_t count)
+{
+    unsigned char bytes[16];
+    memset(bytes, 0xee, sizeof bytes);
+    fake_system(getrandom_does, &works, &works);
+    stop_the_clock_at(ns);
+    const bool answer = dlocki_random(NULL, bytes + 1, count);
+    real_system();
+
+    assert_true(answer);
+    assert_int_equal(fake_time.asked[0], CLOCK_BOOTTIME);
+    assert_true(bytes[0] == 0xee && bytes[count + 1] == 0xee);
+    memcpy(to, bytes + 1, count);
+}
+
+TEST(copies_of_a_machine_draw_different_bytes_from_the_same_kernel)
+{
+    const source *const sources[] = {&works, &fails};
+    for (size_t i = 0; i < COUNT(sources); i++) {
+        for (size_t count = 1; count <= 12; count++) {
+            unsigned char first[12];
+            unsigned char later[12];
+            draw_at(5, sources[i], first, count);
+            draw_at(6, sources[i], later, count);
+            assert_memory_not_equal(first, later, count);
+            draw_at(5 + 1000000000, sources[i], later, count);
+            assert_true(count == 1 || memcmp(first, later, count) != 0);
+        }
+    }
+}
 
 TEST(without_randomness_nothing_is_opened)
 {
