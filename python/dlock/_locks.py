@@ -68,9 +68,9 @@ class Locks:
         expires within `lease` seconds. `holders` is a number of seats, or SHARED for a reader.
         Operators see the `label`. Raises Busy, Unreachable or Closed.
 
-        Renewals stop `max_hold` seconds after the acquire. After a block without an exception, the
-        lock stays held until `keep` seconds after the acquire. If the lock is lost, another thread
-        calls `on_lost` with the Lock."""
+        Renewals stop `max_hold` seconds after the acquire. After a block that raises nothing or
+        calls sys.exit(0), the lock stays held until `keep` seconds after the acquire. If the lock
+        is lost, another thread calls `on_lost` with the Lock."""
         request = make_request(key, wait, lease, holders, label, max_hold, keep, on_lost,
                                self._no_scripts)
         return Lock(self, request)._acquire()

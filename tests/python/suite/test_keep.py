@@ -45,9 +45,18 @@ def test_it_shortens_a_lease_in_asyncio(locks, server):
     assert 500 < remaining(server) <= 1000
 
 
+@pytest.mark.parametrize("status", [None, 0])
+def test_an_exit_with_success_keeps(server, status):
+    assert server.run(f"""
+        with locks.acquire("key", keep=1000):
+            sys.exit({status})
+    """) == ""
+    assert remaining(server) > 500
+
+
 def test_anything_else_releases(locks, server):
-    for end in KeyError, SystemExit:
-        with pytest.raises(end), locks.acquire("key", keep=1000):
+    for end in KeyError(), SystemExit(1), SystemExit("failed"), GeneratorExit():
+        with pytest.raises(type(end)), locks.acquire("key", keep=1000):
             raise end
 
     locks.acquire("key", keep=1000).release()
