@@ -1,6 +1,7 @@
 """Which caller of a Mutex has which lock.
 
-There is no mutex here, which a fork could leave locked. Each change is one step for Python."""
+There is no mutex here, which a fork could leave locked. Each change is one step for Python. A
+search changes nothing, so it can be repeated if a signal's handler has raised an exception."""
 from __future__ import annotations
 
 import sys
@@ -56,6 +57,9 @@ class Holds:
         if runner is not None:
             self._failed.add(runner)
 
+    def has_failed(self) -> bool:
+        return running() in self._failed
+
     def add(self, hold: Hold) -> None:
         self._failed.discard(running())
         self._by_owner[hold.owner] = hold
@@ -69,6 +73,11 @@ class Holds:
         self.remove(hold)
         if hold.block is not None:
             self._vacated.add(hold.block)
+
+    def end_block(self, block: FrameId, hold: Hold | None) -> None:
+        self._vacated.discard(block)
+        if hold is not None:
+            self.remove(hold)
 
     def own(self) -> Hold | None:
         """The hold of a generator that the caller runs in, or else of its thread or task."""
@@ -105,14 +114,13 @@ class Holds:
         """A wrapper such as ExitStack enters in one frame, and exits in another."""
         hold = self.of_block(block) or self.own()
         if block in self._vacated:
-            self._vacated.discard(block)
             return hold
         return hold or self.begun_here() or self._inherited() or self._of_another(is_exclusive)
 
     def for_release(self, is_exclusive: bool) -> Hold | None:
         """Any thread may release a threading.Lock. But after a failed acquire, that is a slip."""
         hold = self.own() or self._inherited()
-        if hold is not None or running() in self._failed:
+        if hold is not None or self.has_failed():
             return hold
         return self._of_another(is_exclusive) or self.begun_here()
 

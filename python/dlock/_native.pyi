@@ -59,3 +59,6 @@ class Block:
         """Calls self._acquire(self._hold_for_block()), and self._abandon(hold) if that raises."""
     def __exit__(self, kind: object, end: BaseException | None, traceback: object, /) -> None:
         """Calls self._exit(end), and self._abandon() if that raises."""
+    def _find_and_exit(self, kind: object, end: BaseException | None, traceback: object, /) -> None:
+        """Calls self._exit(self._hold_to_end(), end). If the first call raises, it calls
+        self._abandon_block(), and if the second does, self._abandon(hold)."""

@@ -25,15 +25,15 @@ static PyObject *block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
     return self;
 }
 
-/* Calls self._abandon(hold), or without an argument if `hold` is NULL. */
-static void abandon_and_keep_exception(PyObject *self, PyObject *hold)
+/* The method gets no argument if `hold` is NULL. */
+static void call_and_keep_exception(PyObject *self, const char *method, PyObject *hold)
 {
     PyObject *type;
     PyObject *value;
     PyObject *traceback;
     PyErr_Fetch(&type, &value, &traceback);
 
-    PyObject *result = PyObject_CallMethod(self, "_abandon", hold != NULL ? "(O)" : NULL, hold);
+    PyObject *result = PyObject_CallMethod(self, method, hold != NULL ? "(O)" : NULL, hold);
     if (result == NULL) {
         PyErr_WriteUnraisable(self);
     }
@@ -53,7 +53,7 @@ static PyObject *block_acquire_and_enter(PyObject *self, PyObject *Py_UNUSED(arg
 
     PyObject *result = PyObject_CallMethod(self, "_acquire", "(O)", hold);
     if (result == NULL) {
-        abandon_and_keep_exception(self, hold);
+        call_and_keep_exception(self, "_abandon", hold);
     }
     Py_DECREF(hold);
     return result;
@@ -70,8 +70,33 @@ static PyObject *block_exit(PyObject *self, PyObject *arguments)
 
     PyObject *result = PyObject_CallMethod(self, "_exit", "(O)", value);
     if (result == NULL) {
-        abandon_and_keep_exception(self, NULL);
+        call_and_keep_exception(self, "_abandon", NULL);
     }
+    return result;
+}
+
+/* The first step changes nothing, so _abandon_block() can repeat it. After the second has begun,
+ * another search could find the hold of an outer block or of another thread. */
+static PyObject *block_find_and_exit(PyObject *self, PyObject *arguments)
+{
+    PyObject *type;
+    PyObject *value;
+    PyObject *traceback;
+    if (!PyArg_ParseTuple(arguments, "OOO:__exit__", &type, &value, &traceback)) {
+        return NULL;
+    }
+
+    PyObject *hold = PyObject_CallMethod(self, "_hold_to_end", NULL);
+    if (hold == NULL) {
+        call_and_keep_exception(self, "_abandon_block", NULL);
+        return NULL;
+    }
+
+    PyObject *result = PyObject_CallMethod(self, "_exit", "OO", hold, value);
+    if (result == NULL && hold != Py_None) {
+        call_and_keep_exception(self, "_abandon", hold);
+    }
+    Py_DECREF(hold);
     return result;
 }
 
@@ -79,6 +104,7 @@ static PyMethodDef methods[] = {
     {"__enter__", block_enter, METH_NOARGS, NULL},
     {"_acquire_and_enter", block_acquire_and_enter, METH_NOARGS, NULL},
     {"__exit__", block_exit, METH_VARARGS, NULL},
+    {"_find_and_exit", block_find_and_exit, METH_VARARGS, NULL},
     {NULL, NULL, 0, NULL},
 };
 

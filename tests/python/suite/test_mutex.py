@@ -44,7 +44,8 @@ def test_a_failed_acquire_gives_no_right_to_release(locks):
         for fail in mutex.acquire, block:
             with mutex as lock:
                 assert not latecomer.submit(fail).result()
-                pytest.raises(RuntimeError, latecomer.submit(mutex.release).result)
+                refusal = pytest.raises(RuntimeError, latecomer.submit(mutex.release).result)
+                assert refusal.match(r"last acquire failed.* pool.* locks\.acquire\(\)")
                 assert lock.held
 
             assert latecomer.submit(mutex.acquire).result()
