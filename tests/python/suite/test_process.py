@@ -9,6 +9,17 @@ import pytest
 from support import PATIENCE
 
 
+@pytest.fixture
+def preload(tmp_path, monkeypatch):
+    def preload(name):
+        library = tmp_path / "preloaded.so"
+        source = os.path.join(os.path.dirname(__file__), name)
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, source], check=True)
+        monkeypatch.setenv("LD_PRELOAD", f"{os.environ.get('LD_PRELOAD', '')} {library}")
+
+    return preload
+
+
 def test_ctrl_c_ends_a_wait(server):
     server.run("""
         import signal
@@ -114,11 +125,8 @@ def test_a_child_has_its_own_locks(server, fork):
 
 
 @pytest.mark.parametrize("fork", ["fork_by_os", "fork_by_multiprocessing"])
-def test_a_fork_waits_for_a_lookup(server, fork, tmp_path, monkeypatch):
-    resolver = tmp_path / "resolver.so"
-    source = os.path.join(os.path.dirname(__file__), "resolver.c")
-    subprocess.run(["gcc", "-shared", "-fPIC", "-o", resolver, source], check=True)
-    monkeypatch.setenv("LD_PRELOAD", f"{os.environ.get('LD_PRELOAD', '')} {resolver}")
+def test_a_fork_waits_for_a_lookup(server, fork, preload):
+    preload("resolver.c")
     server.run(f"""
         import contextlib, ctypes, multiprocessing
 
@@ -172,4 +180,36 @@ def test_forks_while_other_threads_are_in_calls(server):
                     pass
                 sys.exit(0)
             assert os.wait()[1] == 0
+    """)
+
+
+def test_a_close_goes_on_after_a_waiting_thread_has_read_its_wake_up(server, preload):
+    """That thread must wake the driver again. Here no timer does it later."""
+    preload("gate.c")
+    server.run("""
+        import ctypes
+        is_shut = ctypes.c_int.in_dll(ctypes.CDLL(None), "is_shut")
+        has_waiter = ctypes.c_int.in_dll(ctypes.CDLL(None), "has_waiter")
+
+        def work():
+            while not has_waiter.value:  # a thread does not stand in while the driver is busy
+                lock = locks.acquire("key")
+                is_shut.value = True
+                lock.release()
+                is_shut.value = False
+
+        locks.acquire("key").release()  # loads the scripts, so that a release has one reply
+        witness = locks.acquire("witness", lease=10000)
+        threading.Thread(target=work, daemon=True).start()
+        until(lambda: has_waiter.value)
+
+        closer = threading.Thread(target=locks.close, daemon=True)
+        closer.start()
+        until(lambda: not witness.held)
+        is_shut.value = False
+
+        closer.join(PATIENCE)
+        if closer.is_alive():
+            print("The close has not ended.", file=sys.stderr)
+            os._exit(1)  # an ordinary exit would wait for it too
     """)
