@@ -11,16 +11,22 @@ static int64_t before_expiry(const struct settings *settings, int64_t valid_unti
     return valid_until - settings->lease_ms / MARGIN_PART;
 }
 
-/* The part of the lease that is reserved for the grace period, and so cannot bridge an outage. With
- * more than half of the lease, TERM would be due before a healthy lock had been renewed. */
+/* The part of the grace period that needs no renewal. With more than half of the lease, TERM would
+ * be due before a healthy lock had been renewed. */
+static int64_t short_grace_ms(const struct settings *settings)
+{
+    return earlier(settings->grace_ms, settings->lease_ms / 2);
+}
+
+/* The part of the lease that is reserved for the grace period, and so cannot bridge an outage. */
 static int64_t reserved_ms(const struct settings *settings)
 {
-    if (settings->on_lost != ON_LOST_TERM) {
-        return 0;
-    }
+    return settings->on_lost == ON_LOST_TERM ? short_grace_ms(settings) : 0;
+}
 
-    bool fits = settings->grace_ms <= settings->lease_ms / 2;
-    return fits ? settings->grace_ms : default_grace_ms(settings);
+int64_t grace_beyond_default_ms(const struct settings *settings)
+{
+    return reserved_ms(settings) - default_grace_ms(settings);
 }
 
 int64_t grace_latest_start(const struct settings *settings, int64_t valid_until)
@@ -32,7 +38,7 @@ int64_t grace_latest_start(const struct settings *settings, int64_t valid_until)
 static struct deadline limit_of_lock(const struct settings *settings, struct lock_state lock,
                                      int64_t began)
 {
-    int64_t short_end = began + earlier(settings->grace_ms, settings->lease_ms / 2);
+    int64_t short_end = began + short_grace_ms(settings);
     struct deadline limit = {before_expiry(settings, lock.valid_until), KILL_UNRENEWED};
 
     if (lock.is_lost || lock.is_orphaned) {

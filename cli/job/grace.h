@@ -20,6 +20,9 @@ struct deadline {
     enum kill_cause cause;
 };
 
+/* How much earlier than with the default options a job must get TERM; negative if it is later. */
+int64_t grace_beyond_default_ms(const struct settings *settings);
+
 /* When a job must get TERM, unless the lock is renewed first. */
 int64_t grace_latest_start(const struct settings *settings, int64_t valid_until);
 

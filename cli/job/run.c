@@ -21,12 +21,14 @@
 #include <unistd.h>
 
 enum { COPY_MS = 100 };
+enum { RENEWALS_MAX = 30 };   /* in one lease */
 
 struct run {
     struct holder holder;
     struct guard guard;
     struct listener listener;
     int attempt;           /* at the job of --once; 0 = there is none                    */
+    int64_t renewed_at;    /* when the guard last got a longer validity                  */
     bool exited_first;     /* the command had exited before the guard began to end it    */
     int terminal;
     bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
@@ -138,6 +140,7 @@ static bool start(struct run *run)
     guard->overdue_at = settings->max_hold_ms > 0 ? clock_ms() + settings->max_hold_ms : NEVER;
     guard->keep_until = run->holder.asked_at + settings->keep_ms;
     guard->orders.valid_until = holder_valid_until(&run->holder);
+    run->renewed_at = clock_ms();
     dlocki_tool_read_tenure(&run->holder.lock, &guard->orders.tenure);
     sigemptyset(&run->received);
     if (run->terminal >= 0) {
@@ -527,24 +530,30 @@ static void update_lock(struct run *run)
     if (is_renewed || (run->holder.lost && !orders->lost) ||
         memcmp(&tenure, &orders->tenure, sizeof tenure) != 0) {
         orders->valid_until = is_renewed ? valid_until : orders->valid_until;
+        run->renewed_at = is_renewed ? clock_ms() : run->renewed_at;
         orders->lost = orders->lost || run->holder.lost;
         memcpy(&orders->tenure, &tenure, sizeof tenure);
         guard_send_orders(&run->guard);
     }
 }
 
-/* The guard ends the command before the lease ends. So a short lease needs an earlier renewal than
- * the library's, or the pause for a planned failover could end the command. NEVER: it does not, or
- * that would take more than ten renewals in a lease. */
+/* The guard ends the command before the lease ends. So renew while there is still enough time until
+ * then: as much as with the default grace period, and, if the lease allows it, enough for the pause
+ * of a planned failover. NEVER: the library's own renewal is early enough. */
 static int64_t early_renewal_due(const struct run *run)
 {
-    int64_t lease_ms = run->holder.settings->lease_ms;
-    int64_t pause_ms = dlocki_tool_longest_pause_ms(run->holder.factory);
-    int64_t due = guard_ends_command_at(&run->guard) - pause_ms;
-    int64_t after_ms = due - (run->guard.orders.valid_until - lease_ms);
+    const struct settings *settings = run->holder.settings;
+    int64_t usual = run->guard.orders.valid_until - settings->lease_ms * 2 / 3;
+    int64_t soonest = run->renewed_at + settings->lease_ms / RENEWALS_MAX;
+    int64_t before_pause =
+        guard_ends_command_at(&run->guard) - dlocki_tool_longest_pause_ms(run->holder.factory);
 
-    bool helps = pause_ms > 0 && after_ms >= lease_ms / 10 && after_ms < lease_ms / 3;
-    return helps ? due : NEVER;
+    int64_t due = usual - grace_beyond_default_ms(settings);
+    if (before_pause >= soonest) {
+        due = earlier(due, before_pause);
+    }
+    due = due > soonest ? due : soonest;
+    return due < usual ? due : NEVER;
 }
 
 static void wait_for_end(struct run *run)

@@ -49,25 +49,40 @@ check 'another leftover does not' eval 'says "has left" && ! says setsid'
 run 60 "$dlock" --lease 600 --grace 1h k sleep 0.2
 check 'a long grace period does not end a healthy job' is "$status" 0
 
-# outage_of SECONDS OPTION...: a lease of 1000 s is not renewed for that time.
-outage_of() {
-    key=outage$homes seconds=$1 real=$dlock dlock=$later
-    shift
-    tick exit --lease 1000 "$@"
+# ticks_later OPTION...: a job with a lease of 3000 s. Its key's expiry shows the next renewal.
+ticks_later() {
+    key=outage$homes real=$dlock dlock=$later
+    tick exit --lease 3000 "$@"
     dlock=$real
     guard=$(guard)
-    kill -s STOP "$running"
-    passes "$seconds"
-    kill -s CONT "$guard"   # makes it read the clock
+    redis expire "$key" 2000 >/dev/null
 }
+is_renewed() { [ "$(redis ttl "$key")" -gt 2000 ]; }
+# passes_for PROCESS SECONDS: CONT makes the process read the clock.
+passes_for() { passes "$2" && kill -s CONT "$1"; }
 outage_ends() { kill -s CONT "$running" && end TERM; }
-outage_of 800 --grace 1h
-check 'a long grace period reserves only what the default does' eval 'sleep 1 && not silent'
-passes 137 && kill -s CONT "$guard"
-check 'the job is then ended before the expiry' until_true 20 silent
+
+ticks_later --grace 1h
+passes_for "$running" 40
+check 'a lease has at most 30 renewals' eval 'sleep 0.3 && not is_renewed'
+passes_for "$running" 60
+check 'a long grace period makes dlock renew sooner' until_true 20 is_renewed
 outage_ends
-outage_of 500 --grace 500
-check 'half of the lease is reserved in full' until_true 20 silent
+
+ticks_later --grace 505
+passes_for "$running" 400
+check 'a renewal is only as much sooner as the grace period is longer' \
+    eval 'sleep 0.3 && not is_renewed'
+passes_for "$running" 100
+check 'a grace period below half of the lease is made up for too' until_true 20 is_renewed
+outage_ends
+
+ticks_later --grace 1h
+kill -s STOP "$running"
+passes_for "$guard" 1200
+check 'at most half of the lease is reserved' eval 'sleep 0.5 && not silent'
+passes_for "$guard" 120
+check 'a longer grace period never reserves less' until_true 20 silent
 outage_ends
 
 drains --lease "$lease" --grace 1h
