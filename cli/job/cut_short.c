@@ -12,6 +12,14 @@ static unsigned signals_ignored_by(pid_t command)
     return process.is_dead ? 0 : process.ignores;
 }
 
+/* Within a long grace period, a job can also reload and finish. --once accepts that such a job runs
+ * again, because a wrong record would skip the job on every later attempt. */
+static int64_t reaction_ms(const struct settings *settings)
+{
+    int64_t grace_ms = settings->grace_ms;
+    return settings->once != NULL ? grace_ms : earlier(grace_ms, default_grace_ms(settings));
+}
+
 void cut_short_note(struct cut_short *cut, int number, const struct settings *settings,
                     pid_t command)
 {
@@ -23,7 +31,7 @@ void cut_short_note(struct cut_short *cut, int number, const struct settings *se
     if (number == SIGINT || number == SIGTERM) {
         *cut = (struct cut_short){number, NEVER};
     } else if ((signals_ignored_by(command) & SIGNAL_BIT(number)) == 0) {
-        *cut = (struct cut_short){number, clock_ms() + settings->grace_ms};
+        *cut = (struct cut_short){number, clock_ms() + reaction_ms(settings)};
     }
 }
 

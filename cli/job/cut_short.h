@@ -1,6 +1,6 @@
 /* For --keep and --once: has a signal cut a job short, although the job has exited with 0? HUP may
  * mean "reload", and QUIT "print your threads". So these two count only if the job ends within the
- * grace period. */
+ * grace period, and for --keep also within the default one. */
 #ifndef CUT_SHORT_H
 #define CUT_SHORT_H
 

@@ -11,6 +11,7 @@ set -u
 dlock=$(realpath "${1:?usage: sh tests/cli/test_command_keep.sh PROGRAM}")
 cd "$(dirname "$0")/../.." || exit 1
 . tests/cli/command.sh
+. tests/cli/later.sh
 
 # ------------------------------------------------------------------------------ one run a tick
 
@@ -93,6 +94,14 @@ done
 key=signalled-usr1
 begins USR1 && end USR1
 check 'another signal does not' eval 'is "$status" 0 && says_nothing && held'
+
+key=long-grace real=$dlock dlock=$later
+: >"$work/wait"
+begins HUP && kill -s HUP "$running" && until_true 20 [ -e "$told" ] && passes 6
+dlock=$real
+rm "$work/wait"
+ends
+check 'a reload does not, even within a long grace period' eval 'not says interrupted && held'
 
 # outlives_dlock SIGNAL OPTION...: the job ends after the signal, and after dlock was killed.
 outlives_dlock() {
