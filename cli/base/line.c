@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,13 +29,17 @@ size_t line_columns(void)
     return usable < LINE_COLUMNS_MAX ? usable : LINE_COLUMNS_MAX;
 }
 
+bool is_in_background(int fd)
+{
+    pid_t foreground = tcgetpgrp(fd);
+    return foreground > 0 && foreground != getpgrp();
+}
+
 /* In the background, the line belongs to the shell. After Ctrl-S a write would block, and dlock
  * could then neither acquire the lock nor renew it. */
 static bool may_write(int wait_us)
 {
-    pid_t foreground = tcgetpgrp(STDERR_FILENO);
-    bool is_in_background = foreground > 0 && foreground != getpgrp();
-    if (is_in_background) {
+    if (is_in_background(STDERR_FILENO)) {
         return false;
     }
 

@@ -2,9 +2,13 @@
 #ifndef LINE_H
 #define LINE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 
 enum { LINE_COLUMNS_MAX = 240, LINE_BYTES = 4 * LINE_COLUMNS_MAX };
+
+/* Is `fd` a terminal that belongs to the shell or to another job, as after & or bg? */
+bool is_in_background(int fd);
 
 /* The number of columns that the line may use now. */
 size_t line_columns(void);

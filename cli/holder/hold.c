@@ -1,5 +1,6 @@
 #include "cli/holder/hold.h"
 
+#include "cli/base/line.h"
 #include "cli/holder/holder.h"
 
 #include <errno.h>
@@ -36,6 +37,18 @@ static bool refuses_input(bool *had_input)
     return true;
 }
 
+/* In the background, the terminal's input is for another job, and a read would fail. A shell sends
+ * no signal when it brings a running job to the foreground, so this polls. */
+static void wait_while_held(const struct holder *holder)
+{
+    enum { POLL_MS = 200 };
+    if (is_in_background(STDIN_FILENO)) {
+        signals_wait(dlock_fd(holder->factory), -1, clock_ms() + POLL_MS);
+    } else {
+        signals_wait(dlock_fd(holder->factory), STDIN_FILENO, NEVER);
+    }
+}
+
 /* Prints the fence as soon as the lock is acquired, so that a script can wait for that line. */
 int hold_lock(const struct settings *settings)
 {
@@ -55,7 +68,6 @@ int hold_lock(const struct settings *settings)
         holder_close(&holder, false);
         return STATUS_USAGE;
     }
-    signals_exclude(SIGTTIN);   /* if blocked, a background read would fail and end the hold */
     printf("%" PRIu64, dlock_fence(&holder.lock));
     if (settings->seats > 0) {
         printf(" %" PRId32, dlock_seat(&holder.lock));
@@ -63,9 +75,9 @@ int hold_lock(const struct settings *settings)
     putchar('\n');
     fflush(stdout);
     while (!ended && !signalled && !holder.lost) {
-        signals_wait(dlock_fd(holder.factory), STDIN_FILENO, NEVER);
+        wait_while_held(&holder);
         signalled = signals_end(&signal);
-        ended = input_ended(&had_input);
+        ended = !is_in_background(STDIN_FILENO) && input_ended(&had_input);
         dlock_process(holder.factory);
     }
     if (!holder_close(&holder, false)) {

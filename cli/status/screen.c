@@ -3,6 +3,7 @@
 #include "cli/status/screen.h"
 
 #include "cli/base/command.h"
+#include "cli/base/line.h"
 #include "cli/base/text.h"
 
 #include <errno.h>
@@ -31,13 +32,6 @@ bool screen_can_draw(void)
     const char *type = getenv("TERM");
     bool is_dumb = type == NULL || *type == '\0' || strcmp(type, "dumb") == 0;
     return isatty(STDOUT_FILENO) && !is_dumb;
-}
-
-/* After Ctrl-Z and bg, the screen belongs to the shell. */
-static bool is_in_background(void)
-{
-    pid_t foreground = tcgetpgrp(STDOUT_FILENO);
-    return foreground > 0 && foreground != getpgrp();
 }
 
 static void leave(void)
@@ -122,7 +116,7 @@ static void print_lines(char *lines)
 
 void screen_draw(char *lines)
 {
-    if (is_in_background()) {
+    if (is_in_background(STDOUT_FILENO)) {
         return;
     }
 

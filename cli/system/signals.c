@@ -84,7 +84,8 @@ bool signals_open(void)
     return true;
 }
 
-void signals_exclude(int number)
+/* Gives this signal its inherited action again, and unblocks it. */
+static void signals_exclude(int number)
 {
     sigdelset(&caught, number);
     sigaction(number, &inherited[number], NULL);

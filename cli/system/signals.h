@@ -29,9 +29,6 @@ bool signals_open(void);
  * first, which also leaves room for the new ones. */
 bool signals_open_queue(void);
 
-/* Gives this signal its inherited action again, and unblocks it. */
-void signals_exclude(int number);
-
 /* For a forked process: adds the terminal's signals to the parent's queue, and exits when the pipe
  * `lifeline` ends. TERM ends it too. */
 void signals_listen(int lifeline) __attribute__((noreturn));

@@ -126,6 +126,18 @@ keys '\004'
 until_true 20 free
 keys 'echo status=$?\n'
 check 'hold: lasts until Ctrl-D' shows '^status=0$'
+keys '$dlock hold $key & echo $! >$work/hold; until [ -e $work/typed ]; do sleep 0.1; done\n'
+shows '^[0-9][0-9]*$'
+keys 'echo a""b\n'   # this line stays unread while the loop runs
+shows 'a""b' && sleep 0.3
+check 'hold: in the background, a typed line neither stops nor ends it' \
+    eval 'grep -q "^State:.[RS]" "/proc/$(cat "$work/hold")/status" && held'
+: >"$work/typed"
+shows '^ab$'
+keys 'fg; echo status=$?\n'
+shows 'dlock hold'
+keys '\004'
+check 'hold: after fg, Ctrl-D ends it' eval 'shows "^status=0$" && free'
 
 : >"$ticks"
 keys '$dlock $key sh -c "timeout 60 bash $work/tick exit & wait"\n'
