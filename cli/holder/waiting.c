@@ -167,14 +167,15 @@ static int64_t tell_trouble(struct waiting *waiting)
 {
     const struct settings *settings = waiting->look.settings;
     int64_t due = waiting->trouble_since + TROUBLE_MS;
-    if (waiting->trouble_since == 0 || waiting->has_told_trouble) {
+    if (waiting->trouble_since == 0 || waiting->told_count == TROUBLES_MAX) {
         return NEVER;
     }
     if (clock_ms() < due) {
         return due;
     }
 
-    waiting->has_told_trouble = true;
+    waiting->told[waiting->told_count++] = waiting->trouble;
+    waiting->trouble_since = 0;
     complain("still waiting for the server of %s: %s", settings->key,
              waiting->why.code != DLOCK_OK ? waiting->why.text : "It has not replied.");
     words_tell(settings, waiting->look.factory);
@@ -183,12 +184,22 @@ static int64_t tell_trouble(struct waiting *waiting)
 
 static void note_usable_reply(struct waiting *waiting)
 {
-    if (waiting->has_told_trouble) {
+    if (waiting->told_count > 0) {
         complain("the server of %s works again", waiting->look.settings->key);
     }
 
-    waiting->has_told_trouble = false;
+    waiting->told_count = 0;
     waiting->trouble_since = 0;
+}
+
+static bool has_told_trouble(const struct waiting *waiting)
+{
+    for (int i = 0; i < waiting->told_count; i++) {
+        if (memcmp(&waiting->told[i], &waiting->trouble, sizeof waiting->trouble) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void waiting_note_result(struct waiting *waiting, const dlock_error *why, int cause)
@@ -198,8 +209,11 @@ void waiting_note_result(struct waiting *waiting, const dlock_error *why, int ca
     }
 
     waiting->why = *why;
+    waiting->trouble = (struct trouble){why->code, cause, why->os_errno};
     if (why->code == DLOCK_OK || is_held(why)) {
         note_usable_reply(waiting);
+    } else if (has_told_trouble(waiting)) {
+        waiting->trouble_since = 0;
     } else if (waiting->trouble_since == 0) {
         waiting->trouble_since = clock_ms();
     }

@@ -8,22 +8,34 @@
 #include "cli/holder/look.h"
 #include "cli/system/signals.h"
 
+/* What tells one kind of trouble from another. The server does not count, because the error of a
+ * quorum names any one of those that have failed. */
+struct trouble {
+    int code;
+    int cause;
+    int os_errno;
+};
+
+enum { TROUBLES_MAX = 8 };
+
 /* It must live until dlock_close(). */
 struct waiting {
     struct look look;
     bool is_at_terminal;
     bool has_told_expiry;
     bool has_told_outer;
-    bool has_told_trouble;
     bool has_logged_in;   /* a server has replied to an acquire, and has not refused it */
     bool is_paused;   /* by a planned failover */
     int64_t began;
     int64_t draws_at;
     int64_t looks_at;
-    int64_t trouble_since;   /* no usable reply has come since; 0 = the last one was usable */
+    int64_t trouble_since;   /* all results since are unreported trouble; 0 = none is       */
     int64_t refused_since;   /* the first refusal since the last accepted login; 0 = none   */
     dlock_error why;   /* of the last attempt that has failed; OK = none has */
     int64_t place;     /* in the queue, from 1; 0 = none                     */
+    struct trouble trouble;              /* the kind of `why`                    */
+    struct trouble told[TROUBLES_MAX];   /* reported since the last usable reply */
+    int told_count;
 };
 
 void waiting_open(struct waiting *waiting, const struct settings *settings, dlock_factory *factory);

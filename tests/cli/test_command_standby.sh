@@ -67,9 +67,34 @@ for name in gone frozen patient demoted refused busy cron; do
     kill "$(pid_of "$name")"
 done
 
+# --- the cause changes
+
+dlock=$later key=changed
+for name in a b c; do
+    another "$name" && occupy "$name"
+done
+quorum="unix://:admin@$work/a.sock unix://:admin@$work/b.sock unix://:admin@$work/c.sock"
+client single -u "unix://:admin@$work/a.sock"
+client quorum -u "$quorum?abstain_ms=0" -w 1d
+has_waiters a 2
+gone="$trouble.*cannot be found"
+# says_later NAME COUNT TEXT: as will_say, while the clock runs fast.
+says_later() { until_true 20 eval "passes 1 && said $1 $2 '$3'"; }
+
+on a shutdown nosave && on b shutdown nosave
+says_later single 1 "$gone" && says_later quorum 1 "$gone"
+on c shutdown nosave
+another a --replicaof 127.0.0.1 "$closed_port"
+check 'a new cause is reported' says_later single 1 "$trouble.*is a replica"
+on a shutdown nosave
+for _ in 1 2 3 4 5; do passes 11 && sleep 0.2; done
+check 'a cause that returns is not reported again' said single 1 "$gone"
+check 'nor is the same cause on more servers of a quorum' said quorum 1 "$gone"
+kill "$(pid_of single)" "$(pid_of quorum)"
+
 # --- a login that stays refused
 
-dlock=$later key=standby
+key=standby
 accept own one && put "$token" one && occupy own
 client endless -u "$app" --password-file "$token"
 client limited -u "$app" --password-file "$token" -w 1d
