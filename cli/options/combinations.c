@@ -79,6 +79,11 @@ static void check_job(const struct settings *settings)
     if (settings->label != NULL && !acquires) {
         usage("--label works only with a command, or with hold");
     }
+
+    bool uses_lease = acquires || settings->action == ACTION_FORGET;
+    if (uses_lease && settings->lease_ms > DLOCK_EXPIRY_MAX_MS) {
+        usage("--lease must be at most 30 days");
+    }
 }
 
 /* An empty id is an error: it is usually a variable that is not set. */

@@ -143,6 +143,7 @@ static inline void mistake_case(void)
         {"-w .", "-w needs a time"},
         {"-w 10000000000", "too long"},
         {"--lease 0.0999", "at least 0.1"},
+        {"--lease 31d key job", "--lease must be at most"},
         {"-E 256", "from 0 to 255"},
         {"--once -n key job", "the option -n follows"},
         {"--once --wait=1 key job", "the option --wait follows"},

@@ -92,6 +92,7 @@ TEST(the_error_for_a_lease_of_zero_does_not_advise_zero)
 
     dlock::lock held = locks.acquire("k");
     CHECK(!held.extend(ms(0)) && mentions(held.why(), "must be 3 ms to 30 days"));
+    CHECK(!mentions(refused.why(), " 0 ") && !mentions(held.why(), " 0 "));
 }
 
 TEST(no_duration_turns_into_a_default_or_into_forever)
