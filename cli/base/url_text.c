@@ -3,6 +3,7 @@
 #include "cli/base/url_file.h"
 
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 
 #define BLANKS " \t"
@@ -21,6 +22,7 @@ struct span {
 
 /* A line that is neither blank nor a comment. A quoted value can go on in further lines. */
 struct entry {
+    const char *line;
     struct span name;
     struct span value;
     const char *error;   /* matters only if this value is used */
@@ -130,7 +132,7 @@ static bool next_entry(const char **text, struct entry *entry)
         line += strspn(line, BLANKS LINE_ENDS);
     }
 
-    *entry = (struct entry){.error = NULL};
+    *entry = (struct entry){.line = line};
     const char *value = read_name(line, &entry->name);
 
     const char *first = skip_blanks(value);
@@ -257,39 +259,80 @@ static bool overrides(struct span name, struct span chosen)
            (span_is(name, "REDIS_URL") && !span_is(chosen, "DLOCK_URL"));
 }
 
-/* As in `declare DLOCK_URL=...`, `DLOCK_URL+=...` and `test ... && DLOCK_URL=...`. */
-static bool sets_url(struct span command)
-{
-    return span_has(command, "DLOCK_URL=") || span_has(command, "DLOCK_URL+=") ||
-           span_has(command, "REDIS_URL=") || span_has(command, "REDIS_URL+=");
-}
-
-/* Finds the variable that counts. Returns an error if the other lines put it in doubt. */
-static const char *choose_variable(const char *text, struct entry *chosen)
+static struct entry choose_variable(const char *text)
 {
     struct entry entry;
-    const char *doubt = NULL;
-    bool follows_command = false;   /* such as the `else` between two values */
+    struct entry chosen = {.line = NULL};
     while (next_entry(&text, &entry)) {
-        bool is_unnamed = entry.name.from == NULL;
-        bool is_chosen = overrides(entry.name, chosen->name);
-        bool may_be_branch = is_chosen && follows_command &&
-                             memcmp(entry.name.from, chosen->name.from, entry.name.length) == 0;
-
-        if (may_be_branch || (is_unnamed && sets_url(entry.value))) {
-            doubt = "has shell commands that may change its URL, but dlock runs none";
-        } else if (is_unnamed && is_url(entry.value)) {
-            doubt = "has a URL in a variable, and another on a line of its own";
-        }
-
-        if (is_chosen) {
-            *chosen = entry;
-            follows_command = false;
-        } else if (is_unnamed && chosen->name.from != NULL) {
-            follows_command = true;
+        if (overrides(entry.name, chosen.name)) {
+            chosen = entry;
         }
     }
-    return doubt;
+    return chosen;
+}
+
+/* Is `word` in the command as a whole name, and followed by `sign`? */
+static bool has_word(struct span command, const char *word, const char *sign)
+{
+    for (size_t at = 0; at < command.length;) {
+        struct span name = {command.from + at, strspn(command.from + at, NAME_LETTERS)};
+        if (span_is(name, word) && is_next(name.from + name.length, sign)) {
+            return true;
+        }
+        at += name.length + 1;
+    }
+    return false;
+}
+
+/* As in `declare DLOCK_URL=...`, `DLOCK_URL+=...` and `test ... && DLOCK_URL=...`. */
+static bool sets(struct span command, const char *variable)
+{
+    return has_word(command, variable, "=") || has_word(command, variable, "+=");
+}
+
+/* Could a shell skip the lines after this command? After `set -a` or `export NAME` it cannot. */
+static bool may_branch(struct span command)
+{
+    bool has_operator = strcspn(command.from, "(){&|<\\" LINE_ENDS) < command.length;
+    return has_operator || has_word(command, "then", "") || has_word(command, "else", "") ||
+           has_word(command, "do", "");
+}
+
+/* Returns an error if a line puts the chosen variable in doubt. That line is then in `entry`. */
+static const char *find_doubt(const char *text, struct span chosen, struct entry *entry)
+{
+    const char *variable = span_is(chosen, "DLOCK_URL") ? "DLOCK_URL" : "REDIS_URL";
+    bool has_value = false;
+    bool is_in_branch = false;   /* such as after the `else` between two values */
+    while (next_entry(&text, entry)) {
+        bool is_command = entry->name.from == NULL && entry->value.length > 0;
+        struct span command = is_command ? entry->value : (struct span){"", 0};
+        bool is_value = entry->name.from != NULL && span_is(entry->name, variable);
+
+        if ((is_value && is_in_branch) || sets(command, variable) || sets(command, "DLOCK_URL")) {
+            return "has shell commands that may change its URL, but dlock runs none";
+        }
+        if (is_url(command)) {
+            return "has a URL in a variable, and another on a line of its own";
+        }
+
+        has_value = has_value || is_value;
+        is_in_branch = is_in_branch || (has_value && may_branch(command));
+    }
+    return NULL;
+}
+
+/* Adds the number of the entry's line to an error. */
+static const char *name_line(const char *error, const char *text, const struct entry *entry)
+{
+    static char named[256];
+    int number = 1;
+    for (const char *c = text; c < entry->line; c++) {
+        number += *c == '\n';
+    }
+
+    snprintf(named, sizeof named, "%s (line %d)", error, number);
+    return named;
 }
 
 const char *url_text_parse(const char *text, size_t length, char url[URL_FILE_MAX + 1])
@@ -303,13 +346,17 @@ const char *url_text_parse(const char *text, size_t length, char url[URL_FILE_MA
         text += strlen(byte_order_mark);
     }
 
-    struct entry chosen = {.error = NULL};
-    const char *doubt = choose_variable(text, &chosen);
+    struct entry chosen = choose_variable(text);
     if (chosen.name.from == NULL) {
         return join_lines(text, url);
     }
+
+    struct entry doubtful;
+    const char *doubt = find_doubt(text, chosen.name, &doubtful);
     if (doubt != NULL && chosen.error == NULL) {
-        return doubt;
+        return name_line(doubt, text, &doubtful);
     }
-    return add_value(url, &chosen);
+
+    const char *error = add_value(url, &chosen);
+    return error != NULL ? name_line(error, text, &chosen) : NULL;
 }

@@ -14,6 +14,7 @@ static inline void shell_file_case(void)
     const char *command = DICE_WORD("", "", "else\nDLOCK_URL=/s\n", "DLOCK_URL+=a\n");
 
     struct draft file = {0};
+    draft_add(&file, "%s", DICE_WORD("", "readonly A_DLOCK_URL=a\n", "REDIS_URL+=a\n"));
     draft_add(&file, "a.b=c://d\nDLOCK_URL=%s%s", before, is_in_login ? special : "");
     draft_add(&file, "@h /s?prefix=%s\n", is_in_login ? "" : special);
     DRAFT_CHECK(&file, (url_text_parse(file.text, file.length, got) == NULL) == is_in_login);

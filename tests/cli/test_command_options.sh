@@ -23,6 +23,9 @@ for pair in 900:900 900s:900 15m:900 1.5h:5400 .5d:43200 30d:2592000; do
     missing=$((${pair#*:} - $(redis ttl "$key")))
     check "--keep ${pair%:*}: ${pair#*:} seconds" [ $((missing >= 0 && missing < 60)) = 1 ]
 done
+run 20 "$dlock" --lease 31d times true
+check 'too long a lease: the message names --lease' \
+    eval 'is "$status" 64 && says "lease must be at most 30 days"'
 run 20 "$dlock" -w 1m --lease 1m --grace 10s --max-hold 1h times true
 check 'every time takes a unit' is "$status" 0
 for time in m 5x 5ms 1h30m '5 m' 5M -5m; do
@@ -112,6 +115,25 @@ for pair in '|has no URL' 'OTHER=@URL|has no URL' 'DLOCK_URL=\nREDIS_URL=@URL|em
 done
 from_file 'DLOCK_URL=@WRONG\nif true; then\n  DLOCK_URL=@URL\nfi'
 check '--url-file refuses a value that a shell may skip' is_refused 'shell commands'
+for lines in 'then|else' 'case $A in\na)|;;\nb)' '|f() {' '|false &&' '|for a in $A; do'; do
+    from_file "${lines%|*}\nDLOCK_URL=@WRONG\n${lines#*|}\nDLOCK_URL=@URL"
+    check "--url-file refuses a second value after $(printf %s "${lines#*|}" | tr '\134' /)" \
+        is_refused 'shell commands'
+done
+from_file 'REDIS_URL=@URL\r\n\r\n# a comment\r\nreadonly A=1 DLOCK_URL=@WRONG\r\nA=1'
+check '--url-file names the line of a command' is_refused 'runs none (line 4)'
+from_file 'A=1\nDLOCK_URL=$A'
+check '--url-file names the line of a value' is_refused 'or variables (line 2)'
+from_file 'REDIS_URL=@URL\nreadonly A_REDIS_URL=1 REDIS_URL=$A'
+check '--url-file sees a command on REDIS_URL' is_refused 'shell commands'
+
+is_read() { is "$status" 0 && says DLOCK_KEY=secret; }
+from_file 'REDIS_URL=@URL\nreadonly A_REDIS_URL=$REDIS_URL OLD_DLOCK_URL=1'
+check '--url-file ignores a command on a similar name' is_read
+from_file 'REDIS_URL=/a\nelse\nREDIS_URL=/b\nDLOCK_URL=@URL\nreadonly REDIS_URL=$DLOCK_URL'
+check '--url-file ignores commands on the variable that does not count' is_read
+from_file 'DLOCK_URL=@WRONG\nexport DLOCK_URL\nset -a\nFROM_THE_HOST\nDLOCK_URL=@URL'
+check '--url-file takes the last value after plain commands' is_read
 
 # key_from VALUE: prints the key that a file with DLOCK_URL=VALUE selects.
 key_from() {
