@@ -40,9 +40,14 @@ stress-any: export ANY_LOCK := $(value LOCK)
 stress-any:  ## test any lock, in any language: LOCK='./my-worker' (STRESS_FLAGS)
 	@build/release/any --lock "$$ANY_LOCK" $(call KEEPING_URLS,$(STRESS_FLAGS))
 
-$(call TARGET,stress-peers,build/release/any build/release/any-dlock $(NEEDS_neighbours))
+# No test needs these packages, nor those in tools/packages/peers.
+NEEDS_symfony := php=php-cli php:redis=php-redis \
+    /usr/share/php/Symfony/Component/Lock/autoload.php=php-symfony-lock
+$(call TARGET,stress-peers,build/release/any build/release/any-dlock $(NEEDS_neighbours) \
+    $(NEEDS_symfony))
 stress-peers:  ## tabulate popular locks under faults
 	@sh tools/packages/npm.sh >&2
+	@sh tools/packages/npm.sh tools/packages/peers build/peers-npm >&2
 	@/usr/bin/python3 stress/any/peers.py build/release/any build/release/any-dlock $(STRESS_FLAGS)
 
 $(call PROGRAM,sim,$(call C_IN,stress/sim stress/sim/*),stress-program model)

@@ -25,6 +25,8 @@ def commands(dlock):
         "redlock5": f"node {WORKERS}/redlocks.js redlock5",
         "redis-semaphore": f"node {WORKERS}/semaphore.js",
         "redlock-universal": f"node {WORKERS}/redlocks.js redlock-universal",
+        "redis-lock": f"env NODE_PATH=build/peers-npm/node_modules node {WORKERS}/redis_lock.js",
+        "symfony-lock": f"php {WORKERS}/symfony.php",
         "dlock": dlock,
         "dlock-waiting": f"{dlock} waiting",
     }

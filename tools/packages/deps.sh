@@ -5,14 +5,15 @@
 #     deps.sh require NEED...     fails, and names them, if any are missing
 #     deps.sh install NEED...     installs them with apt-get, through sudo unless run by root
 #
-# A need is THING=PACKAGE. The thing is a header, a Python module (NAME.py), a command, or clang_rt:
-# the libraries for clang's sanitizers, fuzzer and coverage.
+# A need is THING=PACKAGE. The thing is a header, a Python module (NAME.py), a PHP file (/PATH.php)
+# or extension (php:NAME), a command, or clang_rt: the libraries for clang's sanitizers, fuzzer and
+# coverage.
 #
 # On a Mac it installs nothing, and uses Homebrew's names for what the demo and the command need.
 
 is_installed() {
     case $1 in
-    /*.h) [ -f "$1" ] ;;
+    /*.h | /*.php) [ -f "$1" ] ;;
     *.h | *.hpp)
         # shellcheck disable=SC2086 # flags are words
         printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$1" |
@@ -20,6 +21,7 @@ is_installed() {
         ;;
     clang_rt) echo 'int main(void) { return 0; }' | clang -fsanitize=address -x c -o /dev/null - ;;
     *.py) /usr/bin/python3 -c "import ${1%.py}" ;;
+    php:*) php --ri "${1#php:}" ;;
     *) command -v "$1" ;;
     esac >/dev/null 2>&1
 }
