@@ -18,6 +18,10 @@ REPLAY = $(foreach target,$(TARGETS),'build/$(1)/replay_$(target) $(2) fuzz/corp
 $(call TARGET,fuzz,$(FUZZ_TARGETS:%=build/fuzz/%))
 fuzz:  ## fuzz each of FUZZ_TARGETS for FUZZ_SECONDS (60)
 	@sh fuzz/run.sh build/fuzz $(FUZZ_TARGETS)
+# The last run may have had other libraries, or an older build of the user's.
+ifneq ($(and $(filter fuzz,$(MAKECMDGOALS)),$(LDLIBS)),)
+$(FUZZ_TARGETS:%=build/fuzz/%): relink
+endif
 
 $(call TARGET,fuzz-replay,$(TARGETS:%=build/debug/replay_%))
 fuzz-replay:  ## run the fuzzers' seeds as plain tests

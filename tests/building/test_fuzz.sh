@@ -1,6 +1,6 @@
 #!/bin/sh
 # fuzz/ossfuzz.sh builds a target that has neither seeds nor a dictionary, and that build notices
-# each kind of overflow into the next member of a struct.
+# each kind of overflow into the next member of a struct. `make fuzz` prefers a user's own hiredis.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
@@ -56,6 +56,37 @@ for way in 'a memcpy to an array' 'b snprintf into an array' 'c memcpy through a
     try "${way%% *}12345678"
     check "${way#? }: one more byte is noticed" says 'not so:'
 done
+
+# --- a user's own hiredis, whose header and function have the same names as the system's
+
+mkdir "$work/copy" "$work/mine"
+tar -c --exclude=./build --exclude=./.git --exclude=./fuzz/corpus . | tar -x -C "$work/copy"
+echo 'void *redisReaderCreate(void);' >"$work/mine/hiredis.h"
+cat >"$work/copy/fuzz/mine.c" <<'END'
+#include <hiredis.h>
+
+int LLVMFuzzerTestOneInput(const char *data, unsigned long size)
+{
+    static void *reader;
+    reader = reader ? reader : redisReaderCreate();
+    return 0;
+}
+END
+
+# fuzz_mine BODY: builds the user's library with this function, and fuzzes it.
+fuzz_mine() {
+    echo "void *redisReaderCreate(void) { $1; }" | clang -x c -c -o "$work/mine/reader.o" -
+    ar rcs "$work/mine/libmine.a" "$work/mine/reader.o"
+    run 120 env MAKEFLAGS= ASAN_OPTIONS=symbolize=0 make -C "$work/copy" fuzz FUZZ_TARGETS=mine \
+        FUZZ_FLAGS=-runs=1 CPPFLAGS="-I $work/mine" LDLIBS="-L$work/mine -lmine" \
+        HIREDIS_CFLAGS="-I$work/system"
+}
+mkdir "$work/system" && echo '#warning the wrong header' >"$work/system/hiredis.h"
+cat "$work/mine/hiredis.h" >>"$work/system/hiredis.h"
+fuzz_mine 'return 0'
+check "make fuzz: the user's headers come first" eval "is $status 0 && ! says 'the wrong header'"
+fuzz_mine '__builtin_trap()'
+check "make fuzz: the user's library comes first, in its latest build" says 'mine: found a bug'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -63,10 +63,19 @@ SOURCES_OF = $(sort $(call GATHER,SOURCES,$(1)))
 OBJECT = $(addprefix build/$(1)/,$(addsuffix .o,$(basename $(2))))
 # $(call OBJECTS,configuration,names) and $(call LIBS_OF,configuration,names)
 OBJECTS = $(call OBJECT,$(1),$(call SOURCES_OF,$(2)))
-LIBS_OF = $(strip $(call GATHER,LIBS,$(2)) $(or $($(1)_LIBS),$(HIREDIS_LIBS)) -lpthread $(LDLIBS))
+LIBS_OF = $(strip $(call WITH_LDLIBS,$(call SOURCES_OF,$(2)), \
+    $(call GATHER,LIBS,$(2)) $(or $($(1)_LIBS),$(HIREDIS_LIBS)) -lpthread))
+# $(call WITH_LDLIBS,sources,our flags), and the same for CPPFLAGS. A fuzz target may test the
+# user's own hiredis or OpenSSL, and the first header or library that is found wins. Each -l is
+# repeated at the end, because our libraries may be archives that need it.
+IN_FUZZ = $(filter fuzz/%,$(1))
+WITH_LDLIBS = $(if $(call IN_FUZZ,$(1)),$(LDLIBS) $(2) $(filter -l%,$(LDLIBS)),$(2) $(LDLIBS))
+WITH_CPPFLAGS = $(if $(call IN_FUZZ,$(1)),$(CPPFLAGS) $(2),$(2) $(CPPFLAGS))
 # $(call LINK,configuration,program) makes $@ of the objects $^.
 LINK = $(if $(filter %.cc,$(SOURCES_$(2))),$(CXX) $(CXXFLAGS),$(CC) $(CFLAGS)) $($(1)_FLAGS) \
-    $($(1)_LINKER) $(LDFLAGS) -o $@ $^ $(call LIBS_OF,$(1),$(2))
+    $($(1)_LINKER) $(LDFLAGS) -o $@ $(filter-out relink,$^) $(call LIBS_OF,$(1),$(2))
+# A program with this prerequisite is linked each time.
+.PHONY: relink
 
 $(LUA_HEADER): tools/header/scripts.awk src/public.h src/base/config.h \
     $(wildcard src/scripts/*.lua src/scripts/*/*.lua)
@@ -82,8 +91,8 @@ build/$(1)/%.o: %.cc | deps $(call LUA_HEADER_FOR,$(1))
 	    $$(CPPFLAGS) $$(CXXFLAGS) -c -o $$@ $$<
 build/$(1)/%.o: %.c | deps $(call LUA_HEADER_FOR,$(1))
 	@mkdir -p $$(@D); echo '  CC   $$@'
-	$$(Q)$$(CC) -std=gnu11 $$(OUR_FLAGS) $$($(1)_FLAGS) $$(HIREDIS_CFLAGS) $$(LIBRARY_FLAGS) \
-	    $$(CPPFLAGS) $$(CFLAGS) -c -o $$@ $$<
+	$$(Q)$$(CC) -std=gnu11 $$(OUR_FLAGS) $$($(1)_FLAGS) \
+	    $$(call WITH_CPPFLAGS,$$<,$$(HIREDIS_CFLAGS) $$(LIBRARY_FLAGS)) $$(CFLAGS) -c -o $$@ $$<
 endef
 $(foreach name,$(CONFIGURATIONS),$(eval $(call COMPILE_RULES,$(name))))
 
