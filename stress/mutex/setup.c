@@ -226,6 +226,27 @@ static bool prepare_nemesis(void)
     return true;
 }
 
+/* One sentence, before the first request. The URL is left out, because it may have a password. */
+static void announce_effects(void)
+{
+    static const char *const effects[FAULT_COUNT] = {
+        [FAULT_KILL_CLIENTS] = "kill its own connections",
+        [FAULT_SCRIPT_FLUSH] = "flush the server's scripts",
+        [FAULT_CLIENT_PAUSE] = "pause all of the server's clients",
+        [FAULT_FLUSHALL] = "DELETE ALL OF THE SERVER'S DATA",
+    };
+    fprintf(stderr,
+            "For %" PRId64 " s, the test will load the server of --url with lock requests from "
+            "%" PRId64 " process%s, write keys with \"%s\" in their names, ",
+            settings.seconds, settings.processes, settings.processes == 1 ? "" : "es", run.prefix);
+    for (int fault = 0; fault < FAULT_COUNT; fault++) {
+        if (run.faults[fault] && effects[fault] != NULL) {
+            fprintf(stderr, "%s, ", effects[fault]);
+        }
+    }
+    (void)fputs("and remove its keys at the end.\n", stderr);
+}
+
 /* The names of the keys are this run's alone: another one may use the same server. */
 bool prepare(void)
 {
@@ -258,6 +279,7 @@ bool prepare(void)
     run.work.plain = settings.demo;
     run.work.seed = (uint64_t)settings.seed;
     if (settings.url != NULL) {
+        announce_effects();
         (void)link_prepare_tls(settings.url);
     }
     if (!prepare_witness() || !prepare_clocks() || !prepare_server()) {

@@ -29,14 +29,20 @@ stress --url "unix://$socket" --require-exercised
 check 'missed situations: status 2' is "$status" 2
 check 'missed situations: the last line' eval "tail -n 1 '$out' | grep -q 'were not exercised'"
 all_say 'missed situations' 'not.exercised'
+begins_with() { head -n 1 "$out" | grep -q "$1"; }
+check '--url: the first line says what the run will do' \
+    begins_with '^For 2 s, .* of --url .* 2 processes, .* "mutex-[0-9a-f]*" in their names, and'
 
 export DLOCK_URL="unix://$socket"
 stress --seconds 1
 unset DLOCK_URL
 check 'a complaint: the run has a verdict' says 'verdict: '
 all_say 'a complaint' 'DLOCK_URL is ignored'
+check 'a private server: nothing is said about --url' eval "! says 'the test will'"
 
-stress --url "unix://tester:hunter77@$socket"
+stress --url "unix://tester:hunter77@$socket" --faults all,flushall,script-flush,client-pause
+check '--url: each fault that hits the server is named, before the first request' \
+    begins_with 'own connections, flush .* scripts, DELETE ALL .* DATA, pause all '
 all_say 'a wrong password' password
 check 'a wrong password is in no report' hides_password
 
