@@ -7,6 +7,7 @@
 /* Weak, because before glibc 2.34 these need -ldl. dladdr is also hidden without _GNU_SOURCE. */
 static int dlocki_dladdr(const void *, void *) __attribute__((weakref("dladdr")));
 static void *dlocki_dlopen(const char *, int) __attribute__((weakref("dlopen")));
+extern char *dlocki_argv_0 __asm__("__progname_full");   /* program_invocation_name */
 #endif
 
 /* `inside` is any constant text of that library. */
@@ -17,8 +18,10 @@ static void dlocki_module_keep(const char *inside)
     (void)GetModuleHandleExA(GET_MODULE_HANDLE_EX_FLAG_FROM_ADDRESS | GET_MODULE_HANDLE_EX_FLAG_PIN,
                              inside, &module);
 #elif defined(__GLIBC__)
+    /* For the program itself, dlopen() would search the folders of libraries in vain. */
     const char *info[4];   /* a Dl_info, which begins with the name of the file */
-    if (dlocki_dladdr != NULL && dlocki_dlopen != NULL && dlocki_dladdr(inside, info) != 0) {
+    if (dlocki_dladdr != NULL && dlocki_dlopen != NULL && dlocki_dladdr(inside, info) != 0 &&
+        info[0] != dlocki_argv_0) {
         (void)dlocki_dlopen(info[0], RTLD_LAZY | RTLD_NOLOAD);
     }
 #elif defined(__linux__)

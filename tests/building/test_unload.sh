@@ -43,5 +43,14 @@ check 'a plugin that has used its static OpenSSL stays loaded' says kept
 run 20 ./tls_unloader redis://localhost
 check 'it is unloaded if it has not used TLS' says unloaded
 
+cat >main.c <<'END'
+#include "dlock.h"
+int main(void) { return dlock_open("rediss://localhost", NULL, NULL) == NULL; }
+END
+run 120 sh -ec "${CC:-cc} -o built-in main.c plugin.o ${HIREDIS_LIBS:--lhiredis} \
+    -l:libssl.a -l:libcrypto.a -ldl -lpthread; PATH=. LD_DEBUG=libs built-in"
+check 'a program that contains OpenSSL does not search for itself as a library' \
+    eval 'is "$status" 0 && ! says "library=built-in"'
+
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
