@@ -40,6 +40,7 @@ _PYTHON_WORDS = {
     "no_fence, no_queue,": "Locks(url, no_scripts=True),",
     ", which is DLOCK_KEY_MAX minus the prefix": ", because the URL has a prefix",
     " (DLOCK_DEBT_MAX)": "",
+    "max_hold_ms": "max_hold",
     "This same factory already holds the lock, through another handle":
         "This same Locks object already holds the lock",
 }

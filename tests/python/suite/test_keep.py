@@ -54,8 +54,19 @@ def test_an_exit_with_success_keeps(server, status):
     assert remaining(server) > 500
 
 
+@pytest.mark.parametrize("handler", ["lambda number, frame: sys.exit(0)", "lambda *_: sys.exit()"])
+def test_an_exit_from_a_signal_handler_releases(server, handler):
+    assert server.run(f"""
+        import signal
+        signal.signal(signal.SIGTERM, {handler})
+        with locks.acquire("key", keep=1000):
+            signal.raise_signal(signal.SIGTERM)
+    """) == ""
+    assert server.is_free()
+
+
 def test_anything_else_releases(locks, server):
-    for end in KeyError(), SystemExit(1), SystemExit("failed"), GeneratorExit():
+    for end in KeyError(), SystemExit(1), SystemExit(0.0), SystemExit("failed"), GeneratorExit():
         with pytest.raises(type(end)), locks.acquire("key", keep=1000):
             raise end
 

@@ -104,8 +104,10 @@ def test_wrong_urls(server):
 
 
 def test_max_hold_ends_the_renewals(locks, server):
-    with pytest.raises(dlock.Lost), locks.acquire("key", wait=PATIENCE, lease=2, max_hold=1):
-        until(server.is_free)
+    with pytest.raises(dlock.Lost) as lost:
+        with locks.acquire("key", wait=PATIENCE, lease=2, max_hold=1):
+            until(server.is_free)
+    assert "max_hold_ms" not in str(lost.value)
 
 
 def test_renewal_needs_no_gil(locks):
