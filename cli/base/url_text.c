@@ -279,7 +279,9 @@ static bool has_word(struct span command, const char *word, const char *sign)
         if (span_is(name, word) && is_next(name.from + name.length, sign)) {
             return true;
         }
-        at += name.length + 1;
+        at += name.length;
+        bool is_line_break = is_next(command.from + at, "\\n");   /* as printf reads it */
+        at += is_line_break ? 2 : 1;
     }
     return false;
 }

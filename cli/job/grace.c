@@ -29,9 +29,15 @@ int64_t grace_beyond_default_ms(const struct settings *settings)
     return reserved_ms(settings) - default_grace_ms(settings);
 }
 
-int64_t grace_latest_start(const struct settings *settings, int64_t valid_until)
+/* On a slow link, the next renewal needs some of what a long grace period would reserve. */
+int64_t grace_latest_start(const struct settings *settings, int64_t valid_until, int64_t renewed_at)
 {
-    return before_expiry(settings, valid_until) - reserved_ms(settings);
+    int64_t wanted = before_expiry(settings, valid_until) - reserved_ms(settings);
+    int64_t trip_ms = renewed_at - (valid_until - settings->lease_ms);
+    int64_t next_reply = renewed_at + settings->lease_ms / RENEWALS_MAX + trip_ms * 3 / 2;
+
+    int64_t allowed = earlier(next_reply, wanted + grace_beyond_default_ms(settings));
+    return wanted > allowed ? wanted : allowed;
 }
 
 /* Only a renewal that dlock reports moves this time, so it also holds if dlock is stopped. */

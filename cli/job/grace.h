@@ -20,11 +20,14 @@ struct deadline {
     enum kill_cause cause;
 };
 
+enum { RENEWALS_MAX = 30 };   /* in one lease */
+
 /* How much earlier than with the default options a job must get TERM; negative if it is later. */
 int64_t grace_beyond_default_ms(const struct settings *settings);
 
 /* When a job must get TERM, unless the lock is renewed first. */
-int64_t grace_latest_start(const struct settings *settings, int64_t valid_until);
+int64_t grace_latest_start(const struct settings *settings, int64_t valid_until,
+                           int64_t renewed_at);
 
 /* The end of a grace period that started at `began`. Ask again whenever the state changes. */
 struct deadline grace_end(const struct settings *settings, struct lock_state lock, int64_t began);

@@ -162,7 +162,7 @@ static struct deadline kill_due(const struct watch *watch, int64_t began)
 
 int64_t guard_ends_command_at(const struct guard *guard)
 {
-    return grace_latest_start(guard->settings, guard->orders.valid_until);
+    return grace_latest_start(guard->settings, guard->orders.valid_until, guard->orders.renewed_at);
 }
 
 /* When the guard must begin to end the command, unless the lock is renewed first. */

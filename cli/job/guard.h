@@ -25,6 +25,7 @@
 /* From dlock to the guard. Each message holds the whole state, which a new guard inherits. */
 struct orders {
     int64_t valid_until;   /* on clock_ms(): the lock is held at least until then       */
+    int64_t renewed_at;    /* when dlock learned that                                   */
     int continues;         /* how often dlock has sent CONT to the command              */
     bool lost;
     bool finished;         /* dlock knows that the command has exited                   */

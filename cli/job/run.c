@@ -21,14 +21,12 @@
 #include <unistd.h>
 
 enum { COPY_MS = 100 };
-enum { RENEWALS_MAX = 30 };   /* in one lease */
 
 struct run {
     struct holder holder;
     struct guard guard;
     struct listener listener;
     int attempt;           /* at the job of --once; 0 = there is none                    */
-    int64_t renewed_at;    /* when the guard last got a longer validity                  */
     bool exited_first;     /* the command had exited before the guard began to end it    */
     int terminal;
     bool offers_terminal;  /* the command gets it whenever dlock has it, without asking  */
@@ -140,7 +138,7 @@ static bool start(struct run *run)
     guard->overdue_at = settings->max_hold_ms > 0 ? clock_ms() + settings->max_hold_ms : NEVER;
     guard->keep_until = run->holder.asked_at + settings->keep_ms;
     guard->orders.valid_until = holder_valid_until(&run->holder);
-    run->renewed_at = clock_ms();
+    guard->orders.renewed_at = clock_ms();
     dlocki_tool_read_tenure(&run->holder.lock, &guard->orders.tenure);
     sigemptyset(&run->received);
     if (run->terminal >= 0) {
@@ -426,7 +424,8 @@ static bool is_copy(struct run *run, const struct signal *signal)
 static void note_cut(struct run *run, int number)
 {
     if (signal_ends(number)) {
-        cut_short_note(&run->guard.orders.cut, number, run->holder.settings, run->command);
+        cut_short_note(&run->guard.orders.cut, number, run->holder.settings, run->command,
+                       run->terminal);
         guard_send_orders(&run->guard);
     }
 }
@@ -530,7 +529,7 @@ static void update_lock(struct run *run)
     if (is_renewed || (run->holder.lost && !orders->lost) ||
         memcmp(&tenure, &orders->tenure, sizeof tenure) != 0) {
         orders->valid_until = is_renewed ? valid_until : orders->valid_until;
-        run->renewed_at = is_renewed ? clock_ms() : run->renewed_at;
+        orders->renewed_at = is_renewed ? clock_ms() : orders->renewed_at;
         orders->lost = orders->lost || run->holder.lost;
         memcpy(&orders->tenure, &tenure, sizeof tenure);
         guard_send_orders(&run->guard);
@@ -544,7 +543,7 @@ static int64_t early_renewal_due(const struct run *run)
 {
     const struct settings *settings = run->holder.settings;
     int64_t usual = run->guard.orders.valid_until - settings->lease_ms * 2 / 3;
-    int64_t soonest = run->renewed_at + settings->lease_ms / RENEWALS_MAX;
+    int64_t soonest = run->guard.orders.renewed_at + settings->lease_ms / RENEWALS_MAX;
     int64_t before_pause =
         guard_ends_command_at(&run->guard) - dlocki_tool_longest_pause_ms(run->holder.factory);
 

@@ -85,6 +85,18 @@ passes_for "$guard" 120
 check 'a longer grace period never reserves less' until_true 20 silent
 outage_ends
 
+# The reply to a renewal takes 700 s, so the next one cannot come within half of the lease.
+ticks_later --grace 1h -u "unix://$socket?command_timeout_ms=2000000"
+server_pid=$(redis info server | sed -n 's/^process_id:\([0-9]*\).*/\1/p')
+kill -s STOP "$server_pid"
+passes_for "$running" 110 && sleep 0.3
+passes 700
+kill -s CONT "$server_pid"
+until_true 20 is_renewed && sleep 0.3
+passes_for "$guard" 700
+check 'a slow link leaves time for the next renewal' eval 'sleep 0.5 && not silent'
+outage_ends
+
 drains --lease "$lease" --grace 1h
 check 'the workers drain for longer than the lease' outlasts_lease
 kill -s STOP "$running"

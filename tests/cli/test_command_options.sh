@@ -126,6 +126,8 @@ from_file 'A=1\nDLOCK_URL=$A'
 check '--url-file names the line of a value' is_refused 'or variables (line 2)'
 from_file 'REDIS_URL=@URL\nreadonly A_REDIS_URL=1 REDIS_URL=$A'
 check '--url-file sees a command on REDIS_URL' is_refused 'shell commands'
+from_file 'DLOCK_URL=@URL\neval "$(printf "A=1\\nDLOCK_URL=$A")"'
+check '--url-file sees a name after an escape' is_refused 'shell commands'
 
 is_read() { is "$status" 0 && says DLOCK_KEY=secret; }
 from_file 'REDIS_URL=@URL\nreadonly A_REDIS_URL=$REDIS_URL OLD_DLOCK_URL=1'
