@@ -561,6 +561,44 @@ TEST(a_slow_login_after_a_forgotten_connection_gets_its_time)
     pods_end();
 }
 
+/* The silent server is gone, and its successors have not been silent. */
+TEST(a_slow_login_at_a_new_address_gets_its_time_after_a_timeout)
+{
+    pods_build(4, 1);
+    dns_join("redis://db");
+    warm_up();
+
+    several_fault(0, FAULT_DEAF, ANY_COMMAND);
+    server_at(0)->name = NO_NAME;
+    for (int server = 1; server < 4; server++) {
+        server_at(server)->name = "db";
+        several_fault(server, FAULT_DELAY, DLOCKI_COMMAND_PING)->delay_ms = 700;
+    }
+    locks_within(2 * BOUND, PATIENT);
+    assert_int_equal(server_at(2)->connects, 0);
+    pods_end();
+}
+
+/* The first attempt meets a frozen address and a closed one. Then the name gets new ones. */
+TEST(the_haste_after_a_silent_address_ends_when_the_name_moves)
+{
+    pods_build(5, 2);
+    spoil(0, IS_FROZEN);
+    spoil(1, REFUSES);
+    dns_join("redis://db");
+    struct call *first = ask_for(0, ONCE);
+    assert_fails(BOUND, first, DLOCK_UNREACHABLE);
+
+    server_at(0)->name = server_at(1)->name = NO_NAME;
+    for (int server = 2; server < 5; server++) {
+        server_at(server)->name = "db";
+        several_fault(server, FAULT_DELAY, DLOCKI_COMMAND_PING)->delay_ms = 700;
+    }
+    locks_within(2 * BOUND, PATIENT);
+    assert_int_equal(server_at(3)->connects, 0);
+    pods_end();
+}
+
 /* Each takes longer than its share of the time, and less than the whole. */
 TEST(slow_servers_are_not_taken_for_frozen_ones)
 {
