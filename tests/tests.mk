@@ -113,6 +113,7 @@ REST_WAITING := $(PYTHON_SUITES) \
     $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
     'tests/stress/test_any_classics.sh build/debug/any' \
+    'tests/stress/test_any_sweep.sh build/debug/any' \
     'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
     'tests/examples/test_python.sh build/debug/any build/debug/any-dlock build/debug/dlock' \
     'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \

@@ -2,17 +2,20 @@
  *
  * A scenario (scenarios.c) is parsed (story.c) into steps (steps.c). They are played on a stage
  * (stage.c) that has servers (backend.c), workers (worker.c), and proxies between them (gate.c).
- * All of these write to a timeline, which is then judged (judge.c) and printed (report.c). */
-#include "stress/any/report.h"
+ * All of these write to a timeline, which is then judged (judge.c) and printed (report.c).
+ *
+ * The sweep (sweep.c) reads the lock's requests from timelines (points.c), and writes a story for
+ * each way to strike them (strikes.c). All stories run side by side (pool.c). */
+#include "stress/any/attempt.h"
 #include "stress/any/scenarios.h"
-#include "stress/any/story.h"
+#include "stress/any/sweep.h"
 #include "stress/shared/program/program.h"
-#include "tests/harness/proxy/relay.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { STORIES_MAX = 100, PROBE_MIN = 100 * MS };
@@ -26,11 +29,16 @@ static struct {
     int64_t patience_ms;
     int64_t attempts;
     int64_t rounds;
+    int64_t jobs;
     struct report_options report;
 } settings = {.servers = 1, .lease_ms = 1000, .patience_ms = 5000, .attempts = 4, .rounds = 1};
 
-static struct story stories[STORIES_MAX];
-static int story_count;
+/* What is to run: a story, or else all of the sweep in one situation. */
+static struct choice {
+    struct story story;
+    const struct situation *situation;
+} choices[STORIES_MAX];
+static int choice_count;
 
 static const char usage[] =
     "usage: any --lock COMMAND [OPTION...]\n"
@@ -47,7 +55,8 @@ static const char usage[] =
     "  (at any time)          lost KEY\n"
     "\n"
     "  --quorum N           test a Redlock on the 3 to 9 independent servers in REDIS_URLS\n"
-    "  --scenario NAME,...  run only these scenarios, or the stories in these files\n"
+    "  --scenario NAME,...  run only these scenarios, runs of the sweep, or stories in files;\n"
+    "                       \"sweep\" is the whole sweep, and \"stories\" all other scenarios\n"
     "  --accept KIND,...    report these kinds of violation, such as expired, but do not fail\n"
     "  --list               list the scenarios\n"
     "  --steps              list the steps that a story can use\n"
@@ -55,6 +64,7 @@ static const char usage[] =
     "  --patience-ms N      how long a worker may take, beyond two leases (5000)\n"
     "  --attempts N         tries on a slow machine, each with twice the lease (4)\n"
     "  --rounds N           how often to run each scenario (1)\n"
+    "  --jobs N             runs at a time (16 for each processor, in half of the free memory)\n"
     "  --timelines          show the timeline of every run, not one for each kind of violation\n"
     "  --json FILE          write the results as JSON\n"
     "  --junit FILE         write them as JUnit XML\n"
@@ -73,15 +83,23 @@ static void list_scenarios(FILE *out)
             line += length;
         }
     }
+    for (const struct situation *each = situations; each->name != NULL; each++) {
+        fprintf(out, "%-15s %s\n", each->name, each->purpose);
+        fprintf(out, "%18s%s%s%s\n", "", each->before,
+                *each->before != '\0' && *each->start != '\0' ? "; " : "", each->start);
+    }
 }
 
 static void list_steps(FILE *out)
 {
-    fprintf(out,
-            "# W is A, B, C or \"the holder\". N is a number, such as 1.5. S is \"the server\",\n"
-            "# which means all servers. With --quorum, S can also be \"the minority\" (the first\n"
-            "# servers), \"the majority\" (the rest), \"the last server\", or \"server 1\" and so "
-            "on.\n");
+    fprintf(
+        out,
+        "# W is A, B, C or \"the holder\". N is a number, such as 1.5. S is \"the server\",\n"
+        "# which means all servers. With --quorum, S can also be \"the minority\" (the first\n"
+        "# servers), \"the majority\" (the rest), \"the last server\", or \"server 1\" and so "
+        "on.\n"
+        "# R is a request's command, such as set, or set.2 for the second one. A timeline has the\n"
+        "# names of scripts. E is NOSCRIPT, OOM, READONLY, BUSY or LOADING.\n");
     for (const struct phrase *each = phrases; each->pattern != NULL; each++) {
         fprintf(out, "%s\n", each->pattern);
     }
@@ -100,6 +118,7 @@ static const struct setting options[] = {
     /* A released abbreviation, which --accept would make ambiguous. */
     {"a", .number = &settings.attempts, .least = 1, .most = 10},
     {"rounds", .number = &settings.rounds, .least = 1, .most = 1000},
+    {"jobs", .number = &settings.jobs, .least = 1, .most = JOBS_MAX},
     {"timelines", .given = &settings.report.all_timelines},
     {"json", .text = &settings.report.json},
     {"junit", .text = &settings.report.junit},
@@ -107,35 +126,80 @@ static const struct setting options[] = {
     {0},
 };
 
-static bool add_story(const char *name)
+static struct choice *add_choice(void)
 {
-    if (story_count == STORIES_MAX) {
+    if (choice_count == STORIES_MAX) {
         complain("--scenario takes %d names at most", STORIES_MAX);
-        return false;
+        return NULL;
     }
-    return story_load(&stories[story_count++], name);
+    return &choices[choice_count++];
 }
 
-static bool fits_servers(const struct story *story)
+static bool add_story(const char *name)
 {
-    return story->servers <= settings.servers &&
-           (settings.servers == 1 || (story->traits & NEEDS_ONE_SERVER) == 0);
+    struct choice *choice = add_choice();
+    return choice != NULL && story_load(&choice->story, name);
+}
+
+static bool add_stories(void)
+{
+    bool good = true;
+    for (const struct scenario *each = scenarios; good && each->name != NULL; each++) {
+        good = add_story(each->name);
+        if (good && !attempt_fits(&choices[choice_count - 1].story, (int)settings.servers)) {
+            choice_count--;
+        }
+    }
+    return good;
+}
+
+/* The name is a situation's, or that of one run in it. */
+static bool add_of_sweep(const char *name)
+{
+    struct choice *choice = add_choice();
+    if (choice != NULL && strchr(name, '/') == NULL) {
+        choice->situation = strikes_situation(name);
+        return true;
+    }
+    return choice != NULL && strikes_load(&choice->story, name);
+}
+
+static bool add_sweep(void)
+{
+    bool good = true;
+    for (const struct situation *each = situations; good && each->name != NULL; each++) {
+        good = add_of_sweep(each->name);
+    }
+    return good;
+}
+
+/* A user's file may have a name that only the sweep has given a meaning. */
+static bool add_named(const char *name)
+{
+    struct stat status;
+    if (stat(name, &status) == 0 && !S_ISDIR(status.st_mode)) {
+        return add_story(name);
+    }
+    if (strcmp(name, "stories") == 0) {
+        return add_stories();
+    }
+    if (strcmp(name, "sweep") == 0) {
+        return add_sweep();
+    }
+    return strikes_situation(name) != NULL ? add_of_sweep(name) : add_story(name);
 }
 
 static bool load_stories(void)
 {
-    bool good = true;
     char *names = (char *)settings.scenario;   /* it points into argv, which is writable */
     if (names == NULL) {
-        for (const struct scenario *each = scenarios; good && each->name != NULL; each++) {
-            good = add_story(each->name);
-            if (good && !fits_servers(&stories[story_count - 1])) {
-                story_count--;
-            }
-        }
+        settings.report.omits_sweep = settings.servers > 1;   /* the manual says why */
+        return add_stories() && (settings.report.omits_sweep || add_sweep());
     }
+
+    bool good = true;
     while (good && names != NULL) {
-        good = add_story(strsep(&names, ","));
+        good = add_named(strsep(&names, ","));
     }
     return good;
 }
@@ -189,68 +253,6 @@ static void prepare_process(void)
     }
 }
 
-static bool applies(const struct story *story, const struct stage *stage)
-{
-    const struct subject *subject = stage->subject;
-    if (story->servers > settings.servers) {
-        return timeline_end(stage->timeline, END_SKIPPED, "the story needs --quorum %d or more",
-                            story->servers);
-    }
-    if (!fits_servers(story)) {
-        return timeline_end(stage->timeline, END_SKIPPED, "the story is for a single server");
-    }
-    return (story->traits & NEEDS_REDIS) == 0 || !subject->known || subject->uses_redis ||
-           timeline_end(stage->timeline, END_SKIPPED, "the lock does not use REDIS_URL");
-}
-
-/* A violation is proven however the run ended. Any other result needs the whole story: after an
- * accepted violation, the rest could have shown another. */
-static enum result result_of(const struct run *run)
-{
-    enum weight worst = WEIGHT_NOTE;
-    bool has_accepted = false;
-    for (int rule = 0; rule < RULES; rule++) {
-        bool is_broken = run->ruling.breaches[rule].event != NULL;
-        if (is_broken && settings.report.accepted[rule]) {
-            has_accepted = true;
-        } else if (is_broken) {
-            worst = MAX(worst, judge_rules[rule].weight);
-        }
-    }
-    if (worst == WEIGHT_VIOLATION) {
-        return VIOLATION;
-    }
-    if (run->timeline.ending != END_COMPLETE) {
-        return run->timeline.ending == END_SKIPPED ? SKIPPED : NOT_PROVEN;
-    }
-    if (has_accepted) {
-        return ACCEPTED;
-    }
-    return worst == WEIGHT_UNAVOIDABLE ? UNAVOIDABLE : PASSED;
-}
-
-static void attempt(struct run *run, const struct story *story, struct subject *subject, int round)
-{
-    struct stage stage = {.subject = subject, .timeline = &run->timeline, .dice = (uint64_t)round};
-    timeline_free(&run->timeline);
-    run->timeline.servers = (int)settings.servers;
-    run->timeline.lease = (settings.lease_ms * MS) << run->attempts++;
-    run->ruling = (struct ruling){0};
-
-    /* Only after the first stage has opened is it known whether the lock uses Redis. */
-    if (applies(story, &stage) &&
-        stage_open(&stage, story->cast, (story->traits & NEEDS_CLOCK) != 0) &&
-        applies(story, &stage)) {
-        steps_play(&stage, story->steps, story->count);
-        judge_timeline(&run->timeline, &run->ruling);
-    }
-    stage_close(&stage);
-    if (run->ruling.doubt != NULL) {
-        timeline_end(&run->timeline, END_SLOW, "%s", run->ruling.doubt);
-    }
-    run->result = result_of(run);
-}
-
 static void note_interruption(struct report *report)
 {
     char why[50];
@@ -261,53 +263,77 @@ static void note_interruption(struct report *report)
 }
 
 /* Returns false if no further story should run. */
-static bool run_story(struct report *report, const struct story *story, struct subject *subject,
-                      int round)
+static bool take_result(struct report *report, const struct run *run, const struct subject *subject)
 {
-    struct run run = {.scenario = story->name, .round = settings.rounds > 1 ? round + 1 : 0};
-    int64_t began = relay_clock_us();
-    attempt(&run, story, subject, round);
-    while (run.result == NOT_PROVEN && run.timeline.ending == END_SLOW &&
-           run.attempts < settings.attempts) {
-        complain("%s: repeating with twice the lease: %s", story->name, run.timeline.why);
-        attempt(&run, story, subject, round);
-    }
-    run.seconds = in_seconds(relay_clock_us() - began);
-
     /* A worker that got through no attempt would only waste the same time in every story. */
-    bool fatal = run.timeline.ending == END_FATAL || (!subject->known && run.result != SKIPPED);
-    if (!fatal || run.result == VIOLATION) {
-        report_add(report, &run);
+    bool fatal = run->timeline.ending == END_FATAL || (!subject->known && run->result != SKIPPED);
+    if (!fatal || run->result == VIOLATION) {
+        report_add(report, run);
     }
-    if (fatal && stage_interrupted == 0) {
-        report_timeline(stderr, &run);
-        complain("%s: %s", story->name, run.timeline.why);
-        report_end_early(report, run.timeline.why, &run);
+
+    /* After a signal, the other stories that were running may have found a violation. */
+    bool ends = fatal && stage_interrupted == 0;
+    if (ends) {
+        clear_progress();
+        report_timeline(stderr, run);
+        complain("%s: %s", run->story->name, run->timeline.why);
+        report_end_early(report, run->timeline.why, run);
     }
-    timeline_free(&run.timeline);
     if (ferror(stdout) != 0) {
         report_end_early(report, "cannot write to standard output", NULL);
     }
-    return !fatal && ferror(stdout) == 0;
+    return !ends && ferror(stdout) == 0;
+}
+
+/* Returns false if no further round should run. */
+static bool run_round(struct report *report, struct pool *pool)
+{
+    static struct sweep sweep;
+    sweep = (struct sweep){.pool = pool};
+    for (const struct choice *each = choices; each < choices + choice_count; each++) {
+        if (each->situation != NULL) {
+            sweep_begin(&sweep, each->situation);
+        } else {
+            pool_add(pool, &each->story, false);
+        }
+    }
+
+    bool goes_on = true;
+    for (const struct run *run; goes_on && (run = pool_next(pool)) != NULL;) {
+        goes_on = take_result(report, run, &pool->subject);
+        if (run->is_of_sweep) {
+            sweep_follow(&sweep, run);
+        }
+    }
+    pool_clear(pool);
+
+    if (sweep.has_begun) {
+        sweep_end(&sweep);
+        report_sweep(report, &sweep.coverage);
+    }
+    return goes_on && stage_interrupted == 0;
 }
 
 static int run_all(struct report *report)
 {
-    struct subject subject = {
-        .command = settings.lock,
-        .patience = settings.patience_ms * MS,
-        .probe = MAX(settings.lease_ms * MS / 10, PROBE_MIN),
-        .first_lease = settings.lease_ms * MS,
+    struct pool pool = {
+        .subject.command = settings.lock,
+        .subject.patience = settings.patience_ms * MS,
+        .subject.probe = MAX(settings.lease_ms * MS / 10, PROBE_MIN),
+        .subject.first_lease = settings.lease_ms * MS,
+        .servers = (int)settings.servers,
+        .attempts = (int)settings.attempts,
+        .jobs = (int)settings.jobs,
+        .accepted = settings.report.accepted,
     };
     bool complete = true;
-    for (int round = 0; complete && round < settings.rounds; round++) {
-        for (int i = 0; complete && i < story_count; i++) {
-            complete = run_story(report, &stories[i], &subject, round);
-        }
+    for (int round = 1; complete && round <= settings.rounds; round++) {
+        pool.round = settings.rounds > 1 ? round : 0;
+        complete = run_round(report, &pool);
     }
     note_interruption(report);
     int status = report_status(report);
-    bool written = report_close(report, subject.title);
+    bool written = report_close(report, pool.subject.title);
     if (status != VIOLATED && stage_interrupted != 0) {
         return SIGNALLED + stage_interrupted;
     }
@@ -344,8 +370,7 @@ int main(int argc, char **argv)
         complain("name a worker with --lock COMMAND, or make stress-any LOCK=COMMAND; see --help");
         return abandon();
     }
-    if (!read_accepted() || !load_stories() ||
-        !report_open(&report, &settings.report, (size_t)(story_count * settings.rounds))) {
+    if (!read_accepted() || !load_stories() || !report_open(&report, &settings.report)) {
         return abandon();
     }
     return end_with(run_all(&report));

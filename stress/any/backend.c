@@ -79,8 +79,10 @@ static void on_monitor(void *user, const char *line)
     struct backend *backend = user;
     const char *words = strstr(line, "] \"");
     if (words != NULL) {
-        timeline_add_at(backend->timeline, SERVER_RAN, NO_WORKER, backend->index, "%s%s",
-                        strstr(line, " lua] ") != NULL ? "  script:" : "runs", words + 1);
+        struct event *event =
+            timeline_add_at(backend->timeline, SERVER_RAN, NO_WORKER, backend->index, "%s%s",
+                            strstr(line, " lua] ") != NULL ? "  script:" : "runs", words + 1);
+        event->deletes = shape_deletes(words + strlen("] \""));
     }
 }
 
@@ -152,6 +154,7 @@ bool backend_open(struct backend *backend, struct timeline *timeline, int index,
 void backend_close(struct backend *backend)
 {
     lines_close(&backend->monitor);
+    redisFree(backend->endless);
     gate_close(&backend->replication);
     server_close(&backend->replica);
     server_close(&backend->master);
@@ -227,6 +230,72 @@ bool backend_evict(struct backend *backend)
     note(backend, SERVER_FORGOT, "evicts the keys that have an expiry");
     return configure(backend, "maxmemory-policy", "volatile-lru") && backend_fill(backend) &&
            configure(backend, "maxmemory-policy", "noeviction") && backend_restore(backend);
+}
+
+/* ------------------------------------------------------------------------------------- refusals */
+
+static bool replies_busy(struct backend *backend)
+{
+    redisContext *context = connect_to(backend, &backend->master);
+    redisReply *reply = context != NULL ? redisCommand(context, "PING") : NULL;
+    bool is_busy = reply != NULL && reply->type == REDIS_REPLY_ERROR;
+    freeReplyObject(reply);
+    redisFree(context);
+    return is_busy;
+}
+
+static bool start_endless_script(struct backend *backend)
+{
+    int is_sent = 0;
+    backend->endless = connect_to(backend, &backend->master);
+    if (backend->endless == NULL || !configure(backend, "lua-time-limit", "1")) {
+        return false;
+    }
+    redisAppendCommand(backend->endless, "EVAL %s 0", "while true do end");
+    redisBufferWrite(backend->endless, &is_sent);
+
+    for (int i = 0; i < 100 && is_sent; i++) {
+        if (replies_busy(backend)) {
+            return true;
+        }
+    }
+    return timeline_end(backend->timeline, END_SKIPPED, "this server does not reply BUSY");
+}
+
+static bool end_endless_script(struct backend *backend)
+{
+    void *reply = NULL;
+    if (command(backend, &backend->master, "SCRIPT KILL") < 0) {
+        return false;
+    }
+    redisGetReply(backend->endless, &reply);
+    freeReplyObject(reply);
+    redisFree(backend->endless);
+    backend->endless = NULL;
+    return configure(backend, "lua-time-limit", "5000");
+}
+
+bool backend_refuse(struct backend *backend, enum refusal refusal)
+{
+    bool begins = refusal != REFUSAL_NONE;
+    enum refusal state = begins ? refusal : backend->refusal;
+    backend->refusal = refusal;
+    if (begins) {
+        timeline_add_at(backend->timeline, SERVER_FULL, NO_WORKER, backend->index, "will reply %s",
+                        refusal_names[refusal]);
+    }
+
+    switch (state) {
+    case REFUSAL_NOSCRIPT:
+        return !begins || backend_flush_scripts(backend);
+    case REFUSAL_OOM:
+        return configure(backend, "maxmemory", begins || backend->full ? "1" : "0");
+    case REFUSAL_READONLY:   /* no master can have port 0 */
+        return command(backend, &backend->master,
+                       begins ? "REPLICAOF 127.0.0.1 0" : "REPLICAOF NO ONE") >= 0;
+    default:
+        return begins ? start_endless_script(backend) : end_endless_script(backend);
+    }
 }
 
 /* ---------------------------------------------------------------------------------- the replica */

@@ -17,6 +17,8 @@ struct backend {
     bool stopped;
     bool full;
     bool restarted;
+    enum refusal refusal;
+    struct redisContext *endless;   /* its script keeps the server busy; or NULL */
     struct wall_clock clock;
 };
 
@@ -41,6 +43,9 @@ bool backend_flush_scripts(struct backend *backend);
 bool backend_fill(struct backend *backend);
 bool backend_evict(struct backend *backend);
 bool backend_shift_clock(struct backend *backend, int64_t jump);
+
+/* Puts the server into the state in which it replies with this error, or ends that state. */
+bool backend_refuse(struct backend *backend, enum refusal refusal);
 
 bool backend_add_replica(struct backend *backend);
 bool backend_cut_replica_off(struct backend *backend);

@@ -4,8 +4,7 @@
 #include "tests/harness/servers/servers.h"
 
 #include <netinet/tcp.h>
-
-enum { PAIRS_MAX = 128 };   /* some clients open a pool of dozens of connections */
+#include <sys/epoll.h>
 
 #define NEVER INT64_MAX
 
@@ -23,39 +22,182 @@ static bool swallow(const struct gate *gate, struct pair *pair, struct stream *s
     return pair->swallowed;
 }
 
+static void note(struct gate *gate, enum event_kind kind, const char *deed)
+{
+    timeline_add_at(gate->timeline, kind, gate->worker, gate->server, "%s %c", deed,
+                    worker_letter(gate->worker));
+}
+
+/* --------------------------------------------------------------------------------------- strays */
+
+static void keep_stray(void *owner, struct pair *pair)
+{
+    struct gate *gate = owner;
+    struct stray *stray = malloc(sizeof *stray + pair->up.length);
+    if (stray == NULL) {
+        timeline_end(gate->timeline, END_FATAL, "out of memory");
+        return;
+    }
+
+    /* The copy of the descriptor would keep it in the epoll set. */
+    epoll_ctl(gate->relay.epoll, EPOLL_CTL_DEL, pair->up.to, NULL);
+    *stray = (struct stray){NULL, fcntl(pair->up.to, F_DUPFD_CLOEXEC, 0), pair->up.length};
+    memcpy(stray->bytes, pair->up.bytes + pair->up.start, stray->length);
+
+    struct stray **end = &gate->strays;
+    while (*end != NULL) {
+        end = &(*end)->next;
+    }
+    *end = stray;
+}
+
+static void end_strays(struct gate *gate, bool delivers)
+{
+    while (gate->strays != NULL) {
+        struct stray *stray = gate->strays;
+        gate->strays = stray->next;
+        if (delivers) {
+            note(gate, PROXY_ARRIVED, "delivers the request from the old connection of");
+            send(stray->fd, stray->bytes, stray->length, MSG_NOSIGNAL);
+        }
+        close(stray->fd);
+        free(stray);
+    }
+}
+
+/* ---------------------------------------------------------------------------------------- traps */
+
+/* The server reads this request before the command that ends its state, which comes on a newer
+ * connection. So it refuses no other request. */
+static void refuse_request(struct gate *gate, struct pair *pair)
+{
+    if (gate->refuse(gate->backend, gate->aim.refusal)) {
+        send(pair->up.to, pair->up.bytes, pair->up.length, MSG_NOSIGNAL);
+        pair->up.length = 0;
+        gate->refused = pair;
+        gate->refuse(gate->backend, REFUSAL_NONE);
+    }
+}
+
+/* A server cannot be made to load for one request. It refuses the same commands as a busy one. */
+static void say_loading(struct stream *reply)
+{
+    static const char loading[] = "-LOADING Redis is loading the dataset in memory";
+    char *end = reply->bytes + reply->length;
+    for (char *at = reply->bytes; (at = memmem(at, (size_t)(end - at), "-BUSY ", 6)) != NULL;
+         at++) {
+        char *line_end = memchr(at, '\r', (size_t)(end - at));
+        if (line_end != NULL && line_end - at >= (ptrdiff_t)strlen(loading)) {
+            memset(at, ' ', (size_t)(line_end - at));
+            memcpy(at, loading, strlen(loading));
+        }
+    }
+}
+
+static void check_refusal(struct gate *gate, struct stream *reply)
+{
+    if (gate->aim.refusal == REFUSAL_LOADING) {
+        say_loading(reply);
+    }
+    if (reply->bytes[0] != '-' && !contains(reply, "\r\n-")) {
+        timeline_end(gate->timeline, END_SKIPPED, "a server does not refuse that request with %s",
+                     refusal_names[gate->aim.refusal]);
+    }
+    note(gate, PROXY_STRUCK, "has let the server refuse that request of");
+    gate_disarm(gate);
+}
+
 static void spring_trap(struct gate *gate, struct pair *pair, struct stream *stream)
 {
     static const char *const deeds[] = {
         [TRAP_LOSE_REQUEST] = "drops the request, and disconnects",
+        [TRAP_DELAY_REQUEST] = "delays that request of",
+        [TRAP_STRAND_REQUEST] = "delays that request, and disconnects",
         [TRAP_LOSE_REPLY] = "drops that reply, and disconnects",
         [TRAP_CUT_REPLY] = "delivers half of that reply, and disconnects",
         [TRAP_DELAY_REPLY] = "delays that reply to",
     };
-    timeline_add_at(gate->timeline, PROXY_STRUCK, gate->worker, gate->server, "%s %c",
-                    deeds[gate->trap], worker_letter(gate->worker));
-    if (gate->trap == TRAP_DELAY_REPLY) {
+    enum trap trap = gate->trap;
+    bool holds_back = trap == TRAP_DELAY_REQUEST || trap == TRAP_STRAND_REQUEST;
+    note(gate, holds_back ? PROXY_HELD_BACK : PROXY_STRUCK, deeds[trap]);
+    gate_disarm(gate);
+
+    if (trap == TRAP_STRAND_REQUEST) {
+        keep_stray(gate, pair);
+    }
+    if (trap == TRAP_DELAY_REPLY || trap == TRAP_DELAY_REQUEST) {
         stream->due = NEVER;
     } else {
-        stream->length = gate->trap == TRAP_CUT_REPLY ? stream->length / 2 : 0;
+        stream->length = trap == TRAP_CUT_REPLY ? stream->length / 2 : 0;
         pair->cut = true;
     }
-    gate->trap = TRAP_NONE;
+}
+
+/* Counts a request or a reply, and says whether the trap is for it. */
+static bool is_target(struct gate *gate, bool is_reply, const struct shapes *shapes, bool names_key)
+{
+    bool waits_for_reply = gate->trap >= TRAP_LOSE_REPLY;
+    if (gate->trap == TRAP_NONE || gate->refused != NULL || waits_for_reply != is_reply) {
+        return false;
+    }
+    if (*gate->aim.shape == '\0') {
+        return names_key;
+    }
+    gate->aim.number -= shapes_count(shapes, gate->aim.shape);
+    return gate->aim.number <= 0;
+}
+
+/* -------------------------------------------------------------------------------------- traffic */
+
+static struct shapes *unanswered_on(struct gate *gate, const struct pair *pair)
+{
+    return &gate->unanswered[pair - gate->relay.pairs];
+}
+
+static void on_open(void *owner, struct pair *pair)
+{
+    *unanswered_on(owner, pair) = (struct shapes){""};
+}
+
+/* A request is recorded when it is sent, also if it is held back: a client may have computed its
+ * deadline by then. */
+static void record_request(struct gate *gate, struct pair *pair, const char *shape, bool names_key)
+{
+    struct event *event = timeline_add_at(
+        gate->timeline, names_key ? PROXY_FORWARDED : PROXY_PASSED, gate->worker, gate->server,
+        "forwards a request of %c: %s", worker_letter(gate->worker), shape);
+    strcpy(event->shape, shape);
+    pair->chosen = pair->chosen || names_key;
 }
 
 static void on_request(void *owner, struct pair *pair)
 {
     struct gate *gate = owner;
+    struct stream *request = &pair->up;
     gate->used = true;
-    if (swallow(gate, pair, &pair->up) || !contains(&pair->up, gate->key)) {
+    if (swallow(gate, pair, request) || gate->key == NULL) {
         return;
     }
-    if (gate->trap == TRAP_LOSE_REQUEST) {
-        spring_trap(gate, pair, &pair->up);
-        return;
+
+    char shape[SHAPE_MAX];
+    bool names_key = contains(request, gate->key);
+    struct shapes shapes =
+        shapes_of_request(request->bytes, request->length, unanswered_on(gate, pair));
+    shapes_first(&shapes, shape);
+
+    bool is_hit = is_target(gate, false, &shapes, names_key);
+    if ((names_key || *shape != '\0') && !(is_hit && gate->trap == TRAP_LOSE_REQUEST)) {
+        record_request(gate, pair, shape, names_key);
     }
-    pair->chosen = true;
-    timeline_add_at(gate->timeline, PROXY_FORWARDED, gate->worker, gate->server,
-                    "forwards a request of %c", worker_letter(gate->worker));
+
+    if (is_hit && gate->trap == TRAP_REFUSE_REQUEST) {
+        refuse_request(gate, pair);
+    } else if (is_hit) {
+        spring_trap(gate, pair, request);
+    } else if (gate->jammed) {
+        request->due = NEVER;
+        note(gate, PROXY_HELD_BACK, "holds back a request of");
+    }
 }
 
 static void on_reply(void *owner, struct pair *pair)
@@ -65,23 +207,34 @@ static void on_reply(void *owner, struct pair *pair)
     if (swallow(gate, pair, reply) || gate->key == NULL) {
         return;
     }
+    if (gate->refused == pair) {
+        check_refusal(gate, reply);
+    }
+
     struct event *event =
         timeline_add_at(gate->timeline, SERVER_REPLIED, gate->worker, gate->server, "to %c: %.*s",
                         worker_letter(gate->worker), (int)reply->length, reply->bytes);
     event->on_key = pair->chosen && reply->bytes[0] != '-';
+    struct shapes shapes =
+        shapes_of_reply(reply->bytes, reply->length, unanswered_on(gate, pair), event->type);
+    shapes_first(&shapes, event->shape);
     if (gate->delay > 0) {
         reply->due = gate->relay.now + gate->delay;
     }
 
-    /* After NOSCRIPT nothing has happened yet. The trap waits for the script to run. */
-    if (pair->chosen && !contains(reply, "-NOSCRIPT")) {
-        gate->replies++;
-        if (gate->trap != TRAP_NONE && gate->trap != TRAP_LOSE_REQUEST) {
-            spring_trap(gate, pair, reply);
-        }
-    }
+    /* After NOSCRIPT nothing has happened yet. A trap without an aim waits for the script. */
+    bool counts = pair->chosen && !contains(reply, "-NOSCRIPT");
+    gate->replies += counts;
     pair->chosen = false;
+    if (is_target(gate, true, &shapes, counts)) {
+        if (gate->trap == TRAP_LOSE_REPLY || gate->trap == TRAP_CUT_REPLY) {
+            *event->shape = '\0';   /* for the client, the request has no reply */
+        }
+        spring_trap(gate, pair, reply);
+    }
 }
+
+/* ------------------------------------------------------------------------------------- the gate */
 
 /* Returns the port, or 0. */
 static int start_listening(int fd)
@@ -104,6 +257,8 @@ bool gate_open(struct gate *gate, struct timeline *timeline, int worker, int ser
         .owner = gate,
         .on_request = on_request,
         .on_reply = on_reply,
+        .on_open = on_open,
+        .on_stray = keep_stray,
     };
     int port = start_listening(relay.listener);
     if (port == 0 || relay.pairs == NULL || !relay_open(&relay)) {
@@ -122,6 +277,7 @@ void gate_close(struct gate *gate)
 {
     if (gate->port != 0) {
         gate_disconnect(gate);
+        end_strays(gate, false);
         close(gate->relay.epoll);
         close(gate->relay.listener);
         free(gate->relay.pairs);
@@ -152,11 +308,34 @@ void gate_redirect(struct gate *gate, const char *path)
 
 void gate_disconnect(struct gate *gate)
 {
-    for (int i = 0; i < gate->relay.room; i++) {
+    for (int i = 0; i < gate->relay.reached; i++) {
         if (gate->relay.pairs[i].used) {
             relay_disconnect(&gate->relay, &gate->relay.pairs[i]);
         }
     }
+}
+
+void gate_arm(struct gate *gate, enum trap trap, const struct aim *aim)
+{
+    gate->trap = trap;
+    gate->aim = *aim;
+    gate->refused = NULL;
+}
+
+void gate_disarm(struct gate *gate)
+{
+    gate->trap = TRAP_NONE;
+    gate->refused = NULL;
+}
+
+void gate_jam(struct gate *gate)
+{
+    gate->jammed = true;
+}
+
+static bool is_held_back(const struct pair *pair)
+{
+    return pair->used && pair->up.length > 0 && pair->up.due == NEVER;
 }
 
 static bool is_delayed(const struct pair *pair)
@@ -167,7 +346,7 @@ static bool is_delayed(const struct pair *pair)
 void gate_set_delay(struct gate *gate, int64_t delay)
 {
     gate->delay = delay;
-    for (int i = 0; i < gate->relay.room; i++) {
+    for (int i = 0; i < gate->relay.reached; i++) {
         struct pair *pair = &gate->relay.pairs[i];
         if (pair->used && pair->down.length > 0 && !is_delayed(pair)) {
             relay_flush(&gate->relay, pair);
@@ -177,15 +356,25 @@ void gate_set_delay(struct gate *gate, int64_t delay)
 
 void gate_restore(struct gate *gate)
 {
-    gate->trap = TRAP_NONE;
-    gate->cut_off = false;
-    for (int i = 0; i < gate->relay.room; i++) {
+    gate_disarm(gate);
+    gate->cut_off = gate->jammed = false;
+    end_strays(gate, true);
+
+    for (int i = 0; i < gate->relay.reached; i++) {
         struct pair *pair = &gate->relay.pairs[i];
+        bool is_withheld = is_delayed(pair) || is_held_back(pair);
         if (pair->used && pair->swallowed) {
             relay_disconnect(&gate->relay, pair);
-        } else if (is_delayed(pair)) {
-            timeline_add_at(gate->timeline, PROXY_DELIVERED, gate->worker, gate->server,
-                            "delivers the delayed reply to %c", worker_letter(gate->worker));
+            continue;
+        }
+        if (is_delayed(pair)) {
+            note(gate, PROXY_DELIVERED, "delivers the delayed reply to");
+        }
+        if (is_held_back(pair)) {
+            note(gate, PROXY_ARRIVED, "delivers the delayed request of");
+            pair->up.due = 0;
+        }
+        if (is_withheld) {
             relay_flush(&gate->relay, pair);
         }
     }
@@ -194,7 +383,7 @@ void gate_restore(struct gate *gate)
 bool gate_delays(const struct gate *gate)
 {
     bool delays = false;
-    for (int i = 0; i < gate->relay.room; i++) {
+    for (int i = 0; i < gate->relay.reached; i++) {
         delays = delays || is_delayed(&gate->relay.pairs[i]);
     }
     return delays;
@@ -202,5 +391,9 @@ bool gate_delays(const struct gate *gate)
 
 bool gate_withholds(const struct gate *gate)
 {
-    return gate->cut_off || gate->delay > 0 || gate_delays(gate);
+    bool holds_back = gate->jammed;
+    for (int i = 0; i < gate->relay.reached; i++) {
+        holds_back = holds_back || is_held_back(&gate->relay.pairs[i]);
+    }
+    return holds_back || gate->cut_off || gate->delay > 0 || gate_delays(gate);
 }

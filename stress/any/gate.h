@@ -3,11 +3,32 @@
 #ifndef ANY_GATE_H
 #define ANY_GATE_H
 
-#include "stress/any/timeline.h"
+#include "stress/any/shape.h"
 #include "tests/harness/proxy/relay.h"
 
-/* Each applies once: to the next request that names the key, or to its reply. */
-enum trap { TRAP_NONE, TRAP_LOSE_REQUEST, TRAP_LOSE_REPLY, TRAP_CUT_REPLY, TRAP_DELAY_REPLY };
+enum { PAIRS_MAX = 128 };   /* some clients open a pool of dozens of connections */
+
+/* Each applies once: to the request at which it is aimed, or to a reply. */
+enum trap {
+    TRAP_NONE,
+    TRAP_LOSE_REQUEST,
+    TRAP_DELAY_REQUEST,
+    TRAP_STRAND_REQUEST,   /* it is delayed, and its client is disconnected */
+    TRAP_REFUSE_REQUEST,
+    TRAP_LOSE_REPLY,
+    TRAP_CUT_REPLY,
+    TRAP_DELAY_REPLY
+};
+
+/* A request that is still under way, although its client's connection has ended. */
+struct stray {
+    struct stray *next;
+    int fd;   /* the server's end of that connection, which has state such as WATCH */
+    size_t length;
+    char bytes[];
+};
+
+struct backend;
 
 struct gate {
     struct relay relay;
@@ -17,6 +38,13 @@ struct gate {
     int port;          /* on 127.0.0.1; 0 = the gate is closed                    */
     const char *key;   /* "" matches every request, and NULL none                 */
     enum trap trap;
+    struct aim aim;    /* of that trap; it counts down                            */
+    struct backend *backend;
+    bool (*refuse)(struct backend *backend, enum refusal refusal);
+    const struct pair *refused;   /* its next reply should be the error           */
+    struct shapes unanswered[PAIRS_MAX];
+    struct stray *strays;
+    bool jammed;       /* all requests are held back, and none is lost            */
     int64_t delay;     /* of every reply: the server is slow                      */
     bool cut_off;      /* drop all bytes, and leave the connections open          */
     bool used;         /* the client has sent something                           */
@@ -36,11 +64,15 @@ void gate_run(struct gate *gate);
 void gate_redirect(struct gate *gate, const char *path);
 void gate_disconnect(struct gate *gate);
 
+void gate_arm(struct gate *gate, enum trap trap, const struct aim *aim);
+void gate_disarm(struct gate *gate);
+void gate_jam(struct gate *gate);
+
 /* Replies that are under way arrive now. */
 void gate_set_delay(struct gate *gate, int64_t delay);
 
-/* Ends the client's faults: delivers a reply that a trap has delayed, and closes the connections
- * that have lost bytes. */
+/* Ends the client's faults: delivers the requests and replies that were delayed, and closes the
+ * connections that have lost bytes. */
 void gate_restore(struct gate *gate);
 
 /* Has a trap delayed a reply? */

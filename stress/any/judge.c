@@ -18,7 +18,9 @@ enum {
 };
 
 const struct rule_info judge_rules[RULES] = {
-    [RULE_OVERLAP] = {"overlap", WEIGHT_VIOLATION, "Acquire with one atomic command."},
+    [RULE_OVERLAP] =
+        {"overlap", WEIGHT_VIOLATION,
+         "Acquire, or take over, with one atomic command that stores the whole lease."},
     [RULE_EXPIRED] = {"expired", WEIGHT_VIOLATION,
                       "Read the clock before the request, and again before you trust the lock."},
     [RULE_STALE_HOLD] =
@@ -26,7 +28,8 @@ const struct rule_info judge_rules[RULES] = {
          "Compare the owner and renew in one script. Trust the lock only for one lease "
          "from the request of the last renewal that succeeded."},
     [RULE_FOREIGN_RELEASE] = {"foreign-release", WEIGHT_VIOLATION,
-                              "Compare the owner and delete in one script."},
+                              "Compare the owner and delete in one script. Use a new owner for "
+                              "each acquire."},
     [RULE_EMPTY_VOTE] = {"empty-vote", WEIGHT_VIOLATION,
                          "Do not count a server until its uptime exceeds the longest lease."},
     [RULE_STUCK] = {"stuck", WEIGHT_VIOLATION,
@@ -34,6 +37,9 @@ const struct rule_info judge_rules[RULES] = {
     [RULE_STARVED] = {"starved", WEIGHT_VIOLATION,
                       "Retry even without a notification. Stop renewing before you release. "
                       "On a quorum, give each request a timeout, and release partial grants."},
+    [RULE_NO_RECOVERY] = {"no-recovery", WEIGHT_VIOLATION,
+                          "Connect again after a failure, and send the script again after "
+                          "NOSCRIPT."},
     [RULE_FALSE_BUSY] = {"false-busy", WEIGHT_VIOLATION,
                          "Report failures as errors. On a retry, recognize your own value."},
     [RULE_FALSE_ERROR] = {"false-error", WEIGHT_VIOLATION, "Report it as busy."},
@@ -49,6 +55,7 @@ struct hold {
     int64_t asked;
     int64_t lease_end;            /* at the earliest              */
     int64_t sure_until;
+    int64_t leeway;               /* see check_claim              */
     server_set stored;            /* these are sure to have granted it */
     const struct event *successor;   /* the first grant that proves its end, or NULL */
 };
@@ -58,7 +65,10 @@ struct party {
     const struct event *call;
     int64_t first_request;   /* of that call; 0 = none yet                       */
     int64_t undecided;       /* the library chose its answer after this time     */
-    int64_t last_release;    /* the last request that it sent to release a lock  */
+    int64_t last_release;    /* when its last request to release a lock arrived  */
+    bool release_is_late;    /* such a request is held back                      */
+    bool was_struck;         /* a fault has hit a request or reply of that call  */
+    int failures;            /* its last answers in a row that were "error"      */
     int64_t alive_until;     /* its last line if it exited by itself; else never */
     server_set first;        /* no request reached these before that call's did  */
     server_set granted;      /* those of them that have replied                  */
@@ -73,6 +83,7 @@ struct court {
     int64_t lease;
     struct party parties[WORKERS];
     const struct event *unserved;
+    int64_t deleted;    /* when a server last ran a command that deletes    */
     int acquires;       /* calls, of all workers                            */
     bool disturbed;     /* there has been a fault                           */
     int64_t forgot;     /* when a server last lost leases; -1 = never       */
@@ -138,10 +149,17 @@ static int64_t attempt_before(const struct party *party, const struct event *ans
 /* A lease begins after the call's first request. If another worker had the lock before such a lease
  * could have ended, that worker came first, and the lease begins after its hold. Each hold that is
  * passed in this way can bring a further one within reach. On a quorum, the attempt that won
- * may have got a minority during that hold. */
+ * may have got a minority during that hold.
+ *
+ * A client may compute its deadline itself, before a delay that it cannot see. So after a fault,
+ * the lease counts from the call. */
 static int64_t earliest_begin(const struct court *court, const struct event *answer)
 {
     const struct party *party = &court->parties[answer->worker];
+    if (party->was_struck) {
+        return party->call->time;
+    }
+
     int64_t begin = MAX(party->call->time, party->first_request);
     for (int pass = 1; pass < WORKERS; pass++) {
         for (int i = 0; i < WORKERS; i++) {
@@ -193,10 +211,12 @@ static void doubt_excuse(struct court *court, const struct hold *rival)
     }
 }
 
+/* A release that has deleted nothing is not to blame. One of the holder itself can be late. */
 static int releaser_during(const struct court *court, const struct hold *hold)
 {
     for (int i = 0; i < WORKERS; i++) {
-        if (i != hold->answer->worker && court->parties[i].last_release > hold->answer->time) {
+        int64_t released = court->parties[i].last_release;
+        if (released > hold->answer->time && court->deleted >= released) {
             return i;
         }
     }
@@ -205,15 +225,23 @@ static int releaser_during(const struct court *court, const struct hold *hold)
 
 /* The worker claims the lock. If its lease may be over, it could have stalled between the library's
  * return and its answer, which no library can prevent. It is then blamed only if the rival had the
- * lock before the library decided. */
+ * lock before the library decided.
+ *
+ * A client that computes its deadline itself may stall between that and its request. Its lease then
+ * ends earlier, by at most the time for which the machine was busy during the call: the leeway. */
 static void check_claim(struct court *court, const struct event *event)
 {
     const struct party *party = &court->parties[event->worker];
-    bool in_lease = event->time < party->hold.lease_end;
+    bool in_lease = event->time < party->hold.lease_end - party->hold.leeway;
     const struct hold *rival = rival_hold(court, event, in_lease ? event->time : party->undecided);
     if (rival == NULL) {
         return;
     }
+    if (event->time >= rival->lease_end - rival->leeway) {
+        court->ruling->doubt = "a lease may have begun early, because the machine is slow";
+        return;
+    }
+
     char name = worker_letter(event->worker);
     char other = worker_letter(rival->answer->worker);
     int releaser = releaser_during(court, rival);
@@ -228,7 +256,8 @@ static void check_claim(struct court *court, const struct event *event)
         find(court, RULE_EMPTY_VOTE, event,
              "%c and %c both hold the lock: a server counted right after it restarted empty", other,
              name);
-    } else if (releaser != NO_WORKER) {
+    } else if (releaser != NO_WORKER && court->ruling->breaches[RULE_OVERLAP].event == NULL) {
+        /* After an overlap, even a correct release can free the other holder's key. */
         find(court, RULE_FOREIGN_RELEASE, event, "%c's release freed %c's lock, and %c acquired it",
              worker_letter(releaser), other, name);
     } else {
@@ -284,8 +313,12 @@ static void begin_hold(struct court *court, const struct event *event)
     int64_t end = begin + court->lease;
     check_fence(court, event, begin);
     replace_holds(court, event);
-    party->hold = (struct hold){
-        event, party->call->time, end, MIN(end, party->alive_until), party->granted, NULL};
+    party->hold = (struct hold){.answer = event,
+                                .asked = party->call->time,
+                                .lease_end = end,
+                                .sure_until = MIN(end, party->alive_until),
+                                .leeway = MIN(MAX(event->lag, 0), begin - party->call->time),
+                                .stored = party->granted};
     check_claim(court, event);
 }
 
@@ -326,8 +359,31 @@ static void check_loss(struct court *court, const struct event *event)
     }
 }
 
+/* On a quorum, some libraries have one error for busy and failed. */
+static bool check_recovery(struct court *court, const struct event *event)
+{
+    bool only_fails =
+        court->servers == 1 && court->parties[event->worker].failures >= FAILURES_LASTING;
+    if (only_fails) {
+        find(court, RULE_NO_RECOVERY, event, "%c only reports failures, although the server works",
+             worker_letter(event->worker));
+    }
+    return only_fails;
+}
+
+static void check_kept_out(struct court *court, const struct event *event)
+{
+    if (!check_recovery(court, event)) {
+        find(court, RULE_STARVED, event, "%c must wait, but no worker holds or wants the lock",
+             worker_letter(event->worker));
+    }
+}
+
 static void check_unserved(struct court *court, const struct event *event)
 {
+    if (check_recovery(court, event)) {
+        return;
+    }
     court->unserved = event;
     if (event->worker == LAST_WORKER) {
         find(court, RULE_STUCK, event, "the lock stays held after all its users have gone");
@@ -387,6 +443,23 @@ static void follow_fault(struct court *court)
     }
 }
 
+/* A request that is held back takes effect later, perhaps during another call. */
+static void follow_requests(struct party *party, const struct event *event)
+{
+    enum event_kind kind = event->kind;
+    bool releases = party->call != NULL && party->call->kind == ASKED_RELEASE;
+    bool is_sent = kind == PROXY_FORWARDED || kind == PROXY_PASSED;
+    if ((is_sent && releases) || (kind == PROXY_ARRIVED && party->release_is_late)) {
+        party->last_release = event->time;
+    }
+    if (kind == PROXY_HELD_BACK) {
+        party->release_is_late = party->release_is_late || releases;
+    }
+    if (kind >= PROXY_DELIVERED && kind <= PROXY_STRUCK) {
+        party->was_struck = true;
+    }
+}
+
 static void follow_worker(struct court *court, const struct event *event)
 {
     struct party *party = &court->parties[event->worker];
@@ -396,7 +469,11 @@ static void follow_worker(struct court *court, const struct event *event)
         party->first_request = 0;
         party->undecided = event->time;
         party->first = party->granted = party->delayed = 0;
-    } else if (kind == PROXY_DELIVERED) {
+        party->was_struck = false;
+    } else if (kind >= SAID_ACQUIRED && kind <= SAID_OTHER) {
+        party->failures = kind == SAID_ERROR ? party->failures + 1 : 0;
+    } else if (kind == PROXY_DELIVERED && party->call != NULL &&
+               party->call->kind == ASKED_ACQUIRE) {   /* `held` does not wait for a renewal */
         party->delayed |= 1U << event->server;
         if (blocks_majority(court, size_of(party->delayed))) {
             party->undecided = event->time;
@@ -405,9 +482,6 @@ static void follow_worker(struct court *court, const struct event *event)
         party->undecided = event->time;
     } else if (kind == PROXY_FORWARDED && party->call != NULL) {
         party->first_request = party->first_request > 0 ? party->first_request : event->time;
-        if (party->call->kind == ASKED_RELEASE) {
-            party->last_release = event->time;
-        }
     }
     if (kind == ASKED_RELEASE || kind == SAID_NO || kind == SAID_LOST_KEY ||
         kind == WORKER_KILLED) {
@@ -444,8 +518,10 @@ static void apply_rules(struct court *court, const struct event *event)
         check_unserved(court, event);
         break;
     case WORKER_KEPT_OUT:
-        find(court, RULE_STARVED, event, "%c must wait, but no worker holds or wants the lock",
-             worker_letter(event->worker));
+        check_kept_out(court, event);
+        break;
+    case SERVER_RAN:
+        court->deleted = event->deletes ? event->time : court->deleted;
         break;
     case SERVER_FULL:
         court->touched |= 1U << event->server;
@@ -498,6 +574,7 @@ void judge_timeline(const struct timeline *timeline, struct ruling *ruling)
         const struct event *event = &timeline->events[i];
         if (event->worker != NO_WORKER) {
             follow_worker(&court, event);
+            follow_requests(&court.parties[event->worker], event);
             follow_grants(&court, event);
         }
         apply_rules(&court, event);

@@ -6,7 +6,6 @@ usage: peers.py ANY DLOCK_WORKER [OPTION OF ANY...]
 Run it as `make stress-peers`. The full reports stay in build/peers.
 """
 import collections
-import concurrent.futures
 import json
 import os
 import pathlib
@@ -15,7 +14,6 @@ import sys
 
 REPORTS = pathlib.Path("build/peers")
 WORKERS = "stress/any/workers"
-AT_ONCE = 4  # the runs mostly wait
 
 
 def commands(dlock):
@@ -59,15 +57,22 @@ def labels(run):
     return found + [run["result"]] if run["result"] in ("skipped", "not proven") else found
 
 
+def row_of(run):
+    """The runs of the sweep in one situation share a row."""
+    name = run["scenario"]
+    return name.split("/")[0] if name.startswith("sweep-") else name
+
+
 def cell(report, scenario):
-    runs = [run for run in report["runs"] if run["scenario"] == scenario]
+    runs = [run for run in report["runs"] if row_of(run) == scenario]
+    runs = [run for run in runs if run["result"] != "skipped"] or runs
     counts = collections.Counter(label for run in runs for label in labels(run))
     texts = [label if n == len(runs) else f"{label} {n}/{len(runs)}" for label, n in counts.items()]
     return ", ".join(texts) or "ok"
 
 
 def print_table(title, reports):
-    scenarios = dict.fromkeys(run["scenario"] for run in reports[0]["runs"])
+    scenarios = dict.fromkeys(row_of(run) for run in reports[0]["runs"])
     rows = [[f"`{name}`", *(cell(report, name) for report in reports)] for name in scenarios]
     shown = [row for row in rows if set(row[1:]) != {"ok"}]
     if len(shown) < len(rows):
@@ -86,14 +91,8 @@ def main(program, dlock, *options):
     else:
         tables = [("one server", commands(dlock), options),
                   ("three servers", quorum_commands(dlock), (*options, "--quorum", "3"))]
-    pool = concurrent.futures.ThreadPoolExecutor(AT_ONCE)
-    try:
-        runs = {title: [pool.submit(measure, program, *lock, flags) for lock in locks.items()]
-                for title, locks, flags in tables}
-        for title, futures in runs.items():
-            print_table(title, [future.result() for future in futures])
-    finally:
-        pool.shutdown(cancel_futures=True)
+    for title, locks, flags in tables:
+        print_table(title, [measure(program, *lock, flags) for lock in locks.items()])
 
 
 if __name__ == "__main__":

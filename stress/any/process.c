@@ -90,26 +90,38 @@ static pid_t next_id(DIR *directory)
     return 0;
 }
 
+/* The text must be all zeros. It stays empty after a failure. */
+static void read_at(DIR *directory, const char *path, char *text, size_t size)
+{
+    int fd = openat(dirfd(directory), path, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        (void)!read(fd, text, size - 1);
+        close(fd);
+    }
+}
+
 /* A thread or process that has just ended counts as busy, because it may have woken another. */
 static bool thread_is_busy(DIR *threads, pid_t id)
 {
     char path[32];
     char line[128] = "";
     snprintf(path, sizeof path, "%d/stat", id);
-    int fd = openat(dirfd(threads), path, O_RDONLY | O_CLOEXEC);
-    if (fd >= 0) {
-        (void)!read(fd, line, sizeof line - 1);
-        close(fd);
-    }
+    read_at(threads, path, line, sizeof line);
     const char *name_end = strrchr(line, ')');
     return name_end == NULL || name_end[2] == 'R' || name_end[2] == 'D';
 }
 
-static bool is_busy(pid_t pid)
+static DIR *open_threads(pid_t pid)
 {
     char path[32];
     snprintf(path, sizeof path, "/proc/%d/task", pid);
-    DIR *threads = opendir(path);
+    return opendir(path);
+}
+
+static bool is_busy(void *user, pid_t pid)
+{
+    (void)user;
+    DIR *threads = open_threads(pid);
     if (threads == NULL) {
         return true;
     }
@@ -121,22 +133,63 @@ static bool is_busy(pid_t pid)
     return busy;
 }
 
-void process_find_busy(const pid_t *sessions, bool *busy, int count)
+struct search {
+    pid_t session;
+    bool (*is_wanted)(void *user, pid_t pid);
+    void *user;
+};
+
+static bool belongs(const struct search *search, pid_t pid)
 {
-    DIR *all = opendir("/proc");
-    for (int i = 0; i < count; i++) {
-        busy[i] = all == NULL;
-    }
-    if (all == NULL) {
-        return;
-    }
-    for (pid_t pid; (pid = next_id(all)) != 0;) {
-        pid_t session = getsid(pid);
-        for (int i = 0; i < count; i++) {
-            /* A new child may not have made its session yet. */
-            bool belongs = sessions[i] != 0 && (sessions[i] == session || sessions[i] == pid);
-            busy[i] = busy[i] || (belongs && is_busy(pid));
+    /* A new child may not have made its session yet. */
+    return pid == search->session || getsid(pid) == search->session;
+}
+
+static bool search_children(const struct search *search, pid_t parent)
+{
+    DIR *threads = open_threads(parent);
+    bool found = false;
+    for (pid_t id; threads != NULL && !found && (id = next_id(threads)) != 0;) {
+        char path[32];
+        char children[4096] = "";
+        snprintf(path, sizeof path, "%d/children", id);
+        read_at(threads, path, children, sizeof children);
+
+        char *at = children;
+        for (pid_t pid; !found && (pid = (pid_t)strtol(at, &at, 10)) > 0;) {
+            found = belongs(search, pid) &&
+                    (search->is_wanted(search->user, pid) || search_children(search, pid));
         }
     }
-    closedir(all);
+    if (threads != NULL) {
+        closedir(threads);
+    }
+    return found;
+}
+
+static bool search_all(const struct search *search)
+{
+    DIR *all = opendir("/proc");
+    bool found = all == NULL;
+    for (pid_t pid; !found && (pid = next_id(all)) != 0;) {
+        found = belongs(search, pid) && search->is_wanted(search->user, pid);
+    }
+    if (all != NULL) {
+        closedir(all);
+    }
+    return found;
+}
+
+/* A search of all processes would cost each run as much as all runs have processes. This process
+ * is a subreaper, so even a worker's daemons are below it. Some kernels do not list children. */
+bool process_find(pid_t session, bool (*is_wanted)(void *user, pid_t pid), void *user)
+{
+    const struct search search = {session, is_wanted, user};
+    bool lists_children = access("/proc/thread-self/children", R_OK) == 0;
+    return lists_children ? search_children(&search, getpid()) : search_all(&search);
+}
+
+bool process_is_busy(pid_t session)
+{
+    return process_find(session, is_busy, NULL);
 }

@@ -20,7 +20,11 @@ bool process_start(struct process *process, const char *command);
 /* Kills and reaps the group, if it runs. Returns the command's status as a shell would. */
 int process_end(struct process *process);
 
-/* Finds out which of these sessions have a thread that runs, or waits for a processor or a disk. */
-void process_find_busy(const pid_t *sessions, bool *busy, int count);
+/* Calls `is_wanted` for each process of a session that this process has started, until it returns
+ * true. */
+bool process_find(pid_t session, bool (*is_wanted)(void *user, pid_t pid), void *user);
+
+/* Has the session a thread that runs, or waits for a processor or a disk? */
+bool process_is_busy(pid_t session);
 
 #endif /* ANY_PROCESS_H */

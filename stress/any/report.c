@@ -1,15 +1,18 @@
 #include "stress/any/report.h"
 
+#include "stress/any/strikes.h"
 #include "stress/shared/program/program.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum {
     CONTEXT = 6,   /* routine events that are shown on each side of another event, per server */
-    WIDTH = 80     /* of what the server ran or replied                           */
+    WIDTH = 80,    /* of what the server ran or replied                           */
+    STORY_WIDTH = 100
 };
 
 /* The events in an excerpt, and how many of them are reserved for routine ones. */
@@ -41,7 +44,10 @@ static const char *actor_of(const struct event *event)
     static const char *const workers[WORKERS] = {"A", "B", "C", "D"};
     switch (event->kind) {
     case PROXY_FORWARDED:
+    case PROXY_PASSED:
     case PROXY_DELIVERED:
+    case PROXY_HELD_BACK:
+    case PROXY_ARRIVED:
     case PROXY_STRUCK:
         return "proxy";
     case SERVER_RAN:
@@ -117,7 +123,8 @@ void report_timeline(FILE *out, const struct run *run)
 /* On a screen, the server's line stands for the proxy's. */
 static bool is_detail(const struct run *run, size_t index)
 {
-    return !is_notable(run, index) && run->timeline.events[index].kind != PROXY_FORWARDED;
+    enum event_kind kind = run->timeline.events[index].kind;
+    return !is_notable(run, index) && kind != PROXY_FORWARDED && kind != PROXY_PASSED;
 }
 
 /* Prints the last notable events before `end`, and as many of the last details as still fit. */
@@ -199,6 +206,33 @@ static void print_accepted(FILE *out, const struct report *report)
     }
 }
 
+static void print_coverage(FILE *out, const struct coverage *coverage)
+{
+    const int *seen = coverage->seen;
+    if (seen[0] + seen[1] == 0) {
+        return;
+    }
+    fprintf(
+        out,
+        "The sweep saw %d requests and %d replies. Of these, %d and %d differ, and it struck %d "
+        "and %d.\n",
+        seen[0], seen[1], coverage->chosen[0], coverage->chosen[1], coverage->struck[0],
+        coverage->struck[1]);
+
+    if (*coverage->missed != '\0') {
+        fprintf(out, "Not struck, because they did not come again: %s.\n", coverage->missed);
+    }
+    if (coverage->beyond_limits > 0) {
+        fprintf(out, "Not struck, because of the sweep's limits: %d.\n", coverage->beyond_limits);
+    }
+    if (coverage->timeout > 0) {
+        fprintf(out, "The lock stops waiting for a reply after %.2f s.\n",
+                in_seconds(coverage->timeout));
+    } else {
+        fprintf(out, "The lock showed no timeout, so no path after one was struck.\n");
+    }
+}
+
 static void print_totals(FILE *out, const struct report *report, const char *title)
 {
     const char *separator = ":";
@@ -212,6 +246,12 @@ static void print_totals(FILE *out, const struct report *report, const char *tit
     fprintf(out, "%s%s\n", report->runs == 0 ? ": no results" : "",
             is_complete(report) ? "" : "; ended early");
     print_accepted(out, report);
+    if (is_complete(report)) {
+        print_coverage(out, &report->coverage);
+    }
+    if (report->options.omits_sweep) {
+        fputs("No single request was struck: on a quorum, that needs --scenario sweep.\n", out);
+    }
     if (report->totals[PASSED] + report->totals[SKIPPED] < report->runs) {
         fputs("\"Results\" in " MANUAL " explains each finding.\n", out);
     }
@@ -232,7 +272,7 @@ static void json_text(FILE *out, const char *name, const char *text, const char 
 static void json_run(FILE *out, const struct run *run, size_t events)
 {
     const char *comma = "";
-    json_text(out, "scenario", run->scenario, ", ");
+    json_text(out, "scenario", run->story->name, ", ");
     json_text(out, "result", result_names[run->result], ", ");
     json_text(out, "why", run->timeline.why, ", ");
     fprintf(out, "\"attempts\": %d, \"lease_ms\": %" PRId64 ", \"findings\": [", run->attempts,
@@ -270,6 +310,17 @@ static void json_accepted(FILE *out, const struct report *report)
     fprintf(out, "},\n");
 }
 
+static void json_coverage(FILE *out, const struct coverage *coverage)
+{
+    static const char *const names[] = {"requests", "replies"};
+    fprintf(out, "\"sweep\": {");
+    for (int i = 0; i < 2; i++) {
+        fprintf(out, "\"%s\": {\"seen\": %d, \"different\": %d, \"struck\": %d}, ", names[i],
+                coverage->seen[i], coverage->chosen[i], coverage->struck[i]);
+    }
+    fprintf(out, "\"timeout_ms\": %" PRId64 "},\n", coverage->timeout / MS);
+}
+
 static bool json_close(const struct report *report, const char *title)
 {
     FILE *out = report->json;
@@ -280,6 +331,9 @@ static bool json_close(const struct report *report, const char *title)
     }
     if (accepts_any(report)) {
         json_accepted(out, report);
+    }
+    if (report->has_swept) {
+        json_coverage(out, &report->coverage);
     }
     fprintf(out, "\"complete\": %s,\n\"totals\": {", is_complete(report) ? "true" : "false");
     for (int i = 0; i < RESULTS; i++) {
@@ -298,8 +352,7 @@ static bool json_close(const struct report *report, const char *title)
 
 /* -------------------------------------------------------------------------- JUnit and Markdown */
 
-/* Without memory the program ends. The files then still say that the run did not finish. */
-static void *allocated(void *pointer)
+void *allocated(void *pointer)
 {
     if (pointer == NULL) {
         complain("out of memory");
@@ -333,25 +386,39 @@ static char *timeline_text(const struct run *run, size_t events, event_printer *
 {
     struct text text;
     FILE *out = text_open(&text);
-    fprintf(out, "%s, with a lease of %.3f s:\n", run->scenario, in_seconds(run->timeline.lease));
+    fprintf(out, "%s, with a lease of %.3f s:\n", run->story->name,
+            in_seconds(run->timeline.lease));
     print(out, run, events);
     return text_close(&text);
+}
+
+static const enum outcome outcomes[RESULTS] = {
+    [PASSED] = OUTCOME_PASSED,   [VIOLATION] = OUTCOME_FAILED, [UNAVOIDABLE] = OUTCOME_PASSED,
+    [SKIPPED] = OUTCOME_SKIPPED, [NOT_PROVEN] = OUTCOME_ERROR, [ACCEPTED] = OUTCOME_PASSED,
+};
+
+static char *case_name(const char *scenario, int round)
+{
+    struct text name;
+    fputs(scenario, text_open(&name));
+    if (round > 0) {
+        fprintf(name.out, ", round %d", round);
+    }
+    return text_close(&name);
+}
+
+/* It leaves room for one more: see write_summary. */
+static void add_case(struct report *report, struct summary_case added)
+{
+    size_t size = (size_t)(report->case_count + 2) * sizeof added;
+    report->cases = allocated(realloc(report->cases, size));
+    report->cases[report->case_count++] = added;
 }
 
 /* Its texts are allocated. */
 static struct summary_case case_of(const struct run *run, size_t events)
 {
-    static const enum outcome outcomes[RESULTS] = {
-        [PASSED] = OUTCOME_PASSED,   [VIOLATION] = OUTCOME_FAILED, [UNAVOIDABLE] = OUTCOME_PASSED,
-        [SKIPPED] = OUTCOME_SKIPPED, [NOT_PROVEN] = OUTCOME_ERROR, [ACCEPTED] = OUTCOME_PASSED,
-    };
-    struct text name;
     struct text message;
-    fputs(run->scenario, text_open(&name));
-    if (run->round > 0) {
-        fprintf(name.out, ", round %d", run->round);
-    }
-
     text_open(&message);
     if (run->result == VIOLATION || run->result == ACCEPTED) {
         fputs(run->result == ACCEPTED ? "accepted: " : "", message.out);
@@ -362,7 +429,7 @@ static struct summary_case case_of(const struct run *run, size_t events)
     }
     return (struct summary_case){
         .group = "scenario",
-        .name = text_close(&name),
+        .name = case_name(run->story->name, run->round),
         .outcome = outcomes[run->result],
         .message = text_close(&message),
         .details = events > 0 ? timeline_text(run, events, print_events) : NULL,
@@ -386,7 +453,7 @@ static bool write_summary(struct report *report, const char *verdict, const char
                               .details = totals,
                               .seconds = report->seconds,
                               .cases = report->cases,
-                              .count = (size_t)report->runs};
+                              .count = (size_t)report->case_count};
     if (why_incomplete(report) != NULL) {
         report->cases[summary.count++] = (struct summary_case){
             .group = "scenario",
@@ -401,11 +468,36 @@ static bool write_summary(struct report *report, const char *verdict, const char
 
 /* ------------------------------------------------------------------------------------- examples */
 
+static void print_story(FILE *out, const struct story *story)
+{
+    int column = fprintf(out, "story:");
+    for (int i = 0; i < story->count; i++) {
+        const char *step = story->steps[i].text;
+        if (column + (int)strlen(step) + 2 > STORY_WIDTH) {
+            column = fprintf(out, "\n%6s", "") - 1;
+        }
+        column += fprintf(out, " %s%s", step, i + 1 < story->count ? ";" : "\n");
+    }
+}
+
+/* A story from a file can be long, and its user has it. */
+static void print_example(FILE *out, const struct run *run, size_t events)
+{
+    if (!run->story->is_from_file) {
+        print_story(out, run->story);
+    }
+    print_excerpt(out, run, events);
+    fprintf(out, "to repeat only this run: --scenario %s\n", run->story->name);
+}
+
 static void offer_example(struct example *example, const struct run *run, size_t events)
 {
-    if (example->text == NULL || events < example->length) {
+    int steps = run->story->count;
+    bool is_shorter =
+        steps < example->steps || (steps == example->steps && events < example->length);
+    if (example->text == NULL || is_shorter) {
         free(example->text);
-        *example = (struct example){timeline_text(run, events, print_excerpt), events};
+        *example = (struct example){timeline_text(run, events, print_example), steps, events};
     }
 }
 
@@ -450,7 +542,7 @@ static bool print_examples(const struct report *report)
 
 /* ----------------------------------------------------------------------------------- the report */
 
-bool report_open(struct report *report, const struct report_options *options, size_t runs)
+bool report_open(struct report *report, const struct report_options *options)
 {
     *report = (struct report){.options = *options};
     if (options->json != NULL) {
@@ -461,22 +553,119 @@ bool report_open(struct report *report, const struct report_options *options, si
         }
         fprintf(report->json, "{\n\"program\": \"any\",\n\"runs\": [");
     }
-    report->cases = allocated(calloc(runs + 1, sizeof *report->cases));   /* see write_summary */
+    report->cases = allocated(calloc(1, sizeof *report->cases));   /* see write_summary */
     return true;
+}
+
+static void tally_run(struct report *report, const struct run *run)
+{
+    struct tally *tally = &report->tallies[strikes_situation(run->story->name) - situations];
+    tally->totals[run->result]++;
+    tally->seconds += run->seconds;
+    for (int rule = 0; rule < RULES; rule++) {
+        tally->found[rule] |= run->ruling.breaches[rule].event != NULL;
+    }
+    if (run->result == SKIPPED && *tally->why == '\0') {
+        strcpy(tally->why, run->timeline.why);
+    }
+    report->round = run->round;
+}
+
+/* RESULTS if there was no run. */
+static enum result worst_of(const struct tally *tally)
+{
+    static const enum result order[] = {VIOLATION,   NOT_PROVEN, ACCEPTED,
+                                        UNAVOIDABLE, PASSED,     SKIPPED};
+    for (size_t i = 0; i < sizeof order / sizeof *order; i++) {
+        if (tally->totals[order[i]] > 0) {
+            return order[i];
+        }
+    }
+    return RESULTS;
+}
+
+static char *remarks_of(const struct tally *tally, enum result result)
+{
+    struct text text;
+    FILE *out = text_open(&text);
+    int made = -tally->totals[SKIPPED];
+    for (int i = 0; i < RESULTS; i++) {
+        made += tally->totals[i];
+    }
+
+    for (int rule = 0; rule < RULES; rule++) {
+        if (tally->found[rule]) {
+            fprintf(out, "%s%s, ", judge_rules[rule].weight == WEIGHT_NOTE ? "note " : "",
+                    judge_rules[rule].name);
+        }
+    }
+    if (result == SKIPPED) {
+        fputs(tally->why, out);
+    } else if (result == PASSED) {
+        fprintf(out, "%d %s", made, made == 1 ? "run" : "runs");
+    } else {
+        fprintf(out, "in %d of %d runs", tally->totals[result], made);
+    }
+    return text_close(&text);
+}
+
+void report_sweep(struct report *report, const struct coverage *coverage)
+{
+    clear_progress();
+    for (int i = 0; situations[i].name != NULL; i++) {
+        const struct tally *tally = &report->tallies[i];
+        enum result result = worst_of(tally);
+        if (result == RESULTS) {
+            continue;
+        }
+
+        char *remarks = remarks_of(tally, result);
+        printf("%-15s %s: %s\n", situations[i].name, result_names[result], remarks);
+        add_case(report, (struct summary_case){.group = "scenario",
+                                               .name = case_name(situations[i].name, report->round),
+                                               .outcome = outcomes[result],
+                                               .message = remarks,
+                                               .seconds = tally->seconds});
+    }
+
+    memset(report->tallies, 0, sizeof report->tallies);
+    report->coverage = *coverage;
+    report->has_swept = true;
+}
+
+void report_progress(int finished, int planned)
+{
+    static int64_t shown_at;
+    bool is_terminal = isatty(STDERR_FILENO) == 1;
+    int64_t now = relay_clock_us();
+    shown_at = shown_at > 0 ? shown_at : now;
+    if (now - shown_at >= (is_terminal ? 200 * MS : 20000 * MS)) {
+        fprintf(stderr, "%d of %d planned runs are done%s", finished, planned,
+                is_terminal ? "\r" : "\n");
+        shown_at = now;
+    }
 }
 
 void report_add(struct report *report, const struct run *run)
 {
     size_t events = report->options.all_timelines ? run->timeline.count : count_evidence(run);
-    printf("%-15s %s", run->scenario, result_names[run->result]);
-    print_remarks(stdout, run, ": ");
-    printf("\n");
-    fflush(stdout);
+    if (run->is_of_sweep) {
+        tally_run(report, run);
+    } else {
+        clear_progress();
+        printf("%-15s %s", run->story->name, result_names[run->result]);
+        print_remarks(stdout, run, ": ");
+        printf("\n");
+        fflush(stdout);
+    }
     if (report->json != NULL) {
         fprintf(report->json, "%s\n  {", report->runs > 0 ? "," : "");
         json_run(report->json, run, events);
     }
-    report->cases[report->runs++] = case_of(run, events);
+    if (!run->is_of_sweep || events > 0) {
+        add_case(report, case_of(run, events));
+    }
+    report->runs++;
     keep_examples(report, run);
     for (int rule = 0; rule < RULES; rule++) {
         report->found[rule] += run->ruling.breaches[rule].event != NULL;
@@ -524,7 +713,7 @@ static void print_verdict(FILE *out, const struct report *report)
 static bool print_timelines(const struct report *report)
 {
     bool printed = false;
-    for (int i = 0; i < report->runs; i++) {
+    for (int i = 0; i < report->case_count; i++) {
         if (report->cases[i].details != NULL) {
             printf("\n%s", report->cases[i].details);
             printed = true;
@@ -553,12 +742,13 @@ bool report_close(struct report *report, const char *title)
     print_totals(text_open(&text), report, title);
     char *totals = text_close(&text);
 
+    clear_progress();
     print_report(report, verdict, totals);
     fflush(stdout);   /* a report may go to /dev/stdout */
     bool written = report->json == NULL || json_close(report, title);
     written = write_summary(report, verdict, totals) && written;
 
-    for (int i = 0; i < report->runs; i++) {
+    for (int i = 0; i < report->case_count; i++) {
         free((char *)report->cases[i].name);
         free((char *)report->cases[i].message);
         free((char *)report->cases[i].details);

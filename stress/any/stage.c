@@ -35,33 +35,26 @@ static bool poll_all(const struct stage *stage, int timeout_ms)
  * /proc can miss work that passes between processes, so two looks in a row must agree. */
 static void count_idle_time(struct stage *stage)
 {
-    int servers = stage->timeline->servers;
-    pid_t sessions[WORKERS + SERVERS_MAX];
-    bool busy[WORKERS + SERVERS_MAX];
-    bool needed = false;
     int64_t elapsed = relay_clock_us() - stage->sampled;
     if (elapsed < TICK) {
         return;
     }
     stage->sampled += elapsed;
+    bool sleeps[WORKERS];
+    bool quiet = false;
     for (int i = 0; i < WORKERS; i++) {
         const struct worker *worker = &stage->workers[i];
         bool matters = worker->wants || worker->watched || worker->call != CALL_NONE;
-        sessions[i] = matters ? worker->process.pid : 0;
-        needed = needed || sessions[i] != 0;
+        sleeps[i] = matters && worker->process.pid != 0 && !process_is_busy(worker->process.pid);
+        quiet = quiet || sleeps[i];
     }
-    for (int i = 0; i < servers; i++) {
-        sessions[WORKERS + i] = stage->backends[i].master.pid;
+    for (int i = 0; i < stage->timeline->servers && quiet; i++) {
+        pid_t server = stage->backends[i].master.pid;
+        quiet = server == 0 || !process_is_busy(server);
     }
-    if (needed) {
-        process_find_busy(sessions, busy, WORKERS + servers);
-    }
-    bool quiet = needed && !poll_all(stage, 0);
-    for (int i = 0; i < servers; i++) {
-        quiet = quiet && !busy[WORKERS + i];
-    }
+    quiet = quiet && !poll_all(stage, 0);
     for (int i = 0; i < WORKERS; i++) {
-        bool idle = quiet && sessions[i] != 0 && !busy[i];
+        bool idle = quiet && sleeps[i];
         if (idle && stage->was_idle[i]) {
             stage->workers[i].slept += MIN(elapsed, 2 * TICK);
         }
@@ -220,12 +213,9 @@ static bool warm_up(struct stage *stage, struct worker *worker)
     return true;
 }
 
-bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock)
+static bool open_backends(struct stage *stage, bool shifts_clock)
 {
     struct timeline *timeline = stage->timeline;
-    unsigned id = 0;   /* a lock in a database outlives the run, so keys must not repeat */
-    (void)!getrandom(&id, sizeof id, 0);
-    timeline_restart(timeline);
     if (!tempdir_make("any", stage->directory) || setenv("LOCK_DIR", stage->directory, 1) != 0) {
         return timeline_end(timeline, END_FATAL, "no temporary directory in %s: %s",
                             tempdir_parent(), strerror(errno));
@@ -235,15 +225,31 @@ bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock
     for (int i = 0; i < timeline->servers && good; i++) {
         good = backend_open(&stage->backends[i], timeline, i, clock_directory);
     }
+    return good;
+}
+
+bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock)
+{
+    struct timeline *timeline = stage->timeline;
+    unsigned id = 0;   /* a lock in a database outlives the run, so keys must not repeat */
+    (void)!getrandom(&id, sizeof id, 0);
+    timeline_restart(timeline);
+    stage->paused_until = 0;
+    bool good = *stage->directory != '\0' || open_backends(stage, shifts_clock);
+    bool is_new[WORKERS] = {false};
     for (int i = 0; i < WORKERS && good; i++) {
         struct worker *worker = &stage->workers[i];
-        *worker = (struct worker){.index = i, .timeline = timeline};
+        is_new[i] = cast[i] && worker->process.pid == 0;
+        if (worker->process.pid == 0) {
+            *worker = (struct worker){.index = i, .timeline = timeline};
+        }
         snprintf(worker->key, KEY_MAX, "warm%d-%08x", i, id);
-        good = !cast[i] || worker_start(worker, stage->subject->command, stage->backends);
+        good = !is_new[i] || worker_start(worker, stage->subject->command, stage->backends);
     }
     for (int i = 0; i < WORKERS && good; i++) {
-        good = !cast[i] || warm_up(stage, &stage->workers[i]);
+        good = !is_new[i] || warm_up(stage, &stage->workers[i]);
         snprintf(stage->workers[i].key, KEY_MAX, "key-%08x", id);
+        stage->workers[i].answered = 0;
     }
     if (good) {
         run_backends(stage);

@@ -26,7 +26,9 @@ struct stage {
     struct worker workers[WORKERS];
     char directory[SERVER_PATH_MAX];
     uint64_t dice;
+    bool keeps;             /* the story's ending spares the workers that no fault has hit */
     int64_t paused_until;   /* the planned end of the story's last pause         */
+    int64_t mark;           /* the time or count from which a goal is measured   */
     int64_t sampled;        /* when the stage last looked which workers are idle */
     bool was_idle[WORKERS];
 };
@@ -35,7 +37,8 @@ struct stage {
 extern volatile sig_atomic_t stage_interrupted;
 
 /* Starts the servers and the workers in `cast`, and lets each worker try the lock on a key of its
- * own. Call stage_close even after a failure. */
+ * own. Servers and workers that are left from the last story only get a new key. Call stage_close
+ * even after a failure. */
 bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock);
 void stage_close(struct stage *stage);
 

@@ -11,7 +11,7 @@
 
 enum { LEASES_MAX = 1000, FILE_MAX = 16384 };
 
-/* These three return the text after the placeholder, or NULL if it does not match. */
+/* These functions return the text after the placeholder, or NULL if it does not match. */
 static const char *match_worker(const char *text, struct step *step)
 {
     static const char holder[] = "the holder";
@@ -54,11 +54,24 @@ static const char *match_number(const char *text, struct step *step)
     return isdigit((unsigned char)*text) && step->leases <= LEASES_MAX ? end : NULL;
 }
 
+static const char *match_error(const char *text, struct step *step)
+{
+    for (int refusal = REFUSAL_NONE + 1; refusal < REFUSALS; refusal++) {
+        size_t length = strlen(refusal_names[refusal]);
+        if (strncmp(text, refusal_names[refusal], length) == 0) {
+            step->aim.refusal = (enum refusal)refusal;
+            return text + length;
+        }
+    }
+    return NULL;
+}
+
 static bool match(struct step *step)
 {
     const char *text = step->text;
     step->worker = NO_WORKER;
     step->servers = ALL_SERVERS;
+    step->aim = (struct aim){0};
     for (const char *pattern = step->phrase->pattern; *pattern != '\0' && text != NULL; pattern++) {
         if (*pattern == 'W') {
             text = match_worker(text, step);
@@ -66,6 +79,10 @@ static bool match(struct step *step)
             text = match_servers(text, step);
         } else if (*pattern == 'N') {
             text = match_number(text, step);
+        } else if (*pattern == 'R') {
+            text = aim_parse(text, &step->aim);
+        } else if (*pattern == 'E') {
+            text = match_error(text, step);
         } else {
             text = *text == *pattern ? text + 1 : NULL;
         }
@@ -88,7 +105,8 @@ static bool add_step(struct story *story, const char *text, int length, int line
                 story->servers = MAX(story->servers, MAX(step->servers, QUORUM_MIN));
             }
             for (int i = 0; i < LAST_WORKER; i++) {
-                story->cast[i] |= step->worker == i || (story->traits & NEEDS_ALL) != 0;
+                story->cast[i] |= step->worker == i || (story->traits & NEEDS_ALL) != 0 ||
+                                  (i < 2 && (story->traits & NEEDS_TWO) != 0);
             }
             return true;
         }
@@ -140,11 +158,20 @@ static bool parse_file(struct story *story)
 
 bool story_load(struct story *story, const char *name)
 {
-    *story = (struct story){.name = name, .cast[LAST_WORKER] = true};
+    *story = (struct story){.cast[LAST_WORKER] = true};
+    snprintf(story->name, sizeof story->name, "%s", name);
     for (const struct scenario *each = scenarios; each->name != NULL; each++) {
         if (strcmp(each->name, name) == 0) {
             return parse(story, each->story);
         }
     }
+    story->is_from_file = true;
     return parse_file(story);
+}
+
+bool story_compose(struct story *story, const char *name, const char *text)
+{
+    *story = (struct story){.cast[LAST_WORKER] = true};
+    snprintf(story->name, sizeof story->name, "%s", name);
+    return parse(story, text);
 }

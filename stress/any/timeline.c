@@ -59,8 +59,8 @@ struct event *timeline_add(struct timeline *timeline, enum event_kind kind, int 
                            const char *format, ...)
 {
     static struct event dropped;
-    bool traffic = kind == PROXY_FORWARDED || kind == SERVER_RAN || kind == SERVER_REPLIED ||
-                   kind == WORKER_LOGGED;
+    bool traffic = kind == PROXY_FORWARDED || kind == PROXY_PASSED || kind == SERVER_RAN ||
+                   kind == SERVER_REPLIED || kind == WORKER_LOGGED;
     if ((traffic && timeline->count >= TRAFFIC_MAX) || !make_room(timeline)) {
         return &dropped;
     }

@@ -10,6 +10,8 @@
 enum { NO_WORKER = -1, LAST_WORKER = 3, WORKERS = 4 };
 enum { SERVERS_MAX = 9 };
 enum { TEXT_MAX = 200, MS = 1000 };   /* all times are in microseconds */
+enum { SHAPE_MAX = 24 };              /* see shape.h */
+enum { FAILURES_LASTING = 3 };        /* this many answers "error" in a row are no accident */
 
 /* A command or a fault is recorded before it takes effect, and an answer after it was given. The
  * judge relies on that order. */
@@ -32,7 +34,10 @@ enum event_kind {
     WORKER_KEPT_OUT,   /* it had to wait, although no other worker wanted the lock     */
     WORKER_ASLEEP,     /* inside its call, so the library has not decided yet          */
     PROXY_FORWARDED,   /* a request that names the key                                 */
+    PROXY_PASSED,      /* another request of the lock, such as EXEC                    */
     PROXY_DELIVERED,   /* a reply that it had delayed                                  */
+    PROXY_HELD_BACK,   /* a request, which the server gets later                       */
+    PROXY_ARRIVED,     /* such a request                                               */
     PROXY_STRUCK,
     SERVER_RAN,
     SERVER_REPLIED,
@@ -53,6 +58,9 @@ struct event {
     int64_t lag;    /* of an answer: how much of the call the machine was busy   */
     int server;     /* of an event of a proxy or a server; from 0                */
     bool on_key;    /* SERVER_REPLIED to a request that names the key, no error  */
+    bool deletes;   /* SERVER_RAN a command that can free a lock                 */
+    char shape[SHAPE_MAX];   /* of a lock's request, or of the one that a reply is for; or "" */
+    char type[SHAPE_MAX];    /* of that reply                                                */
     char text[TEXT_MAX];
 };
 
@@ -71,6 +79,7 @@ struct timeline {
     struct event *events;
     size_t count;
     size_t room;
+    bool is_played;   /* the events are those of the story, and not of the warm-up */
     enum ending ending;
     char why[2 * TEXT_MAX];
 };
@@ -93,6 +102,15 @@ __attribute__((format(printf, 5, 6))) struct event *timeline_add_at(struct timel
 /* Ends the run early; the first reason is kept. Returns false, for the caller to pass on. */
 __attribute__((format(printf, 3, 4))) bool
 timeline_end(struct timeline *timeline, enum ending ending, const char *format, ...);
+
+/* Has that worker answered, or sent a request? */
+static inline bool event_is_deed_of(const struct event *event, int worker)
+{
+    bool is_answer = event->kind >= SAID_ACQUIRED && event->kind <= SAID_OTHER;
+    bool is_request = event->kind == PROXY_FORWARDED || event->kind == PROXY_PASSED ||
+                      event->kind == PROXY_HELD_BACK;
+    return event->worker == worker && (is_answer || is_request);
+}
 
 static inline int majority_of(int servers)
 {

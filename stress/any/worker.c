@@ -114,6 +114,7 @@ static bool accept_answer(struct worker *worker, const struct answer *answer, co
     if (failed_slowly(worker, event)) {
         worker->old_waited = worker_waited(worker);
     }
+    worker->failures = answer->kind == SAID_ERROR ? worker->failures + 1 : 0;
     worker->answered = event->time;
     worker->call = CALL_NONE;
     return true;
@@ -201,7 +202,7 @@ void worker_run(struct worker *worker)
     }
 }
 
-bool worker_start(struct worker *worker, const char *command, const struct backend *backends)
+bool worker_start(struct worker *worker, const char *command, struct backend *backends)
 {
     char urls[SERVERS_MAX * 32] = "";
     char first[32];
@@ -211,6 +212,8 @@ bool worker_start(struct worker *worker, const char *command, const struct backe
             return false;
         }
         gate->key = worker->key;
+        gate->backend = &backends[i];
+        gate->refuse = backend_refuse;
         size_t length = strlen(urls);
         snprintf(urls + length, sizeof urls - length, "%sredis://127.0.0.1:%d", i > 0 ? " " : "",
                  gate->port);

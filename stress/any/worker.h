@@ -24,6 +24,7 @@ struct worker {
     bool stopped;
     bool watched;           /* it gets time to act on its own, and is asked repeatedly     */
     int attempts;           /* since it began to want the lock                             */
+    int failures;           /* its last answers in a row that were "error"                 */
     int traps;              /* that were armed after the story last set one                */
     int64_t old_replies;    /* worker_replies at that time                                 */
     int64_t old_waited;     /* worker_waited at that time, or when it last failed slowly   */
@@ -34,7 +35,7 @@ struct worker {
 };
 
 /* It gets a gate to each server. A failure ends the timeline. */
-bool worker_start(struct worker *worker, const char *command, const struct backend *backends);
+bool worker_start(struct worker *worker, const char *command, struct backend *backends);
 void worker_kill(struct worker *worker);
 void worker_set_stopped(struct worker *worker, bool stopped);
 

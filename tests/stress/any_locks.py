@@ -1,6 +1,6 @@
 """Workers for stress/any: correct locks, and subclasses that each add one classic bug.
 
-usage: any_locks.py CLASS
+usage: any_locks.py CLASS [ERROR]
 
 It uses no Redis client, because importing one would take most of the tests' processor time.
 """
@@ -114,6 +114,98 @@ class Waiting(Plain):
 
     def release(self):
         return self.if_owner(f"{DELETE} + redis.call('RPUSH', KEYS[1] .. '-wake', 1)")
+
+
+class Stamped(Plain):
+    """The value has the deadline, and a waiter takes over after that."""
+
+    def store(self):
+        self.owner = f"{time.time() + self.lease}/{os.urandom(8).hex()}"
+        if redis("SETNX", self.key, self.owner):
+            return True
+        old = redis("GET", self.key)
+        if old and float(old.split("/")[0]) < time.time():
+            self.remove(old)
+            return redis("SETNX", self.key, self.owner)
+        return False
+
+    def remove(self, old):
+        redis("EVAL", IF_OWNER % DELETE, 1, self.key, old)
+
+
+class Cached(Plain):
+    """It loads its script once, and sends a plain command if the server has forgotten it."""
+
+    sha = None
+
+    def store(self):
+        script = "return redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])"
+        Cached.sha = Cached.sha or redis("SCRIPT", "LOAD", script)
+        try:
+            return redis("EVALSHA", Cached.sha, 1, self.key, self.owner, self.lease_ms)
+        except OSError as error:
+            if "NOSCRIPT" not in str(error):
+                raise
+            return self.fall_back(error)
+
+    def fall_back(self, error):
+        return super().store()
+
+
+# --- bugs that need a fault at one request ---
+
+class DeletesByItsClock(Plain):
+    def release(self):
+        return self.held() and redis("DEL", self.key)
+
+
+class TakesOverBlindly(Stamped):
+    def remove(self, old):
+        redis("DEL", self.key)
+
+
+class NeverReloads(Cached):
+    def fall_back(self, error):
+        raise error
+
+
+class TrustsItsFallback(Cached):
+    def fall_back(self, error):
+        self.held = lambda: True
+        return super().fall_back(error)
+
+
+class TakesErrorForGrant(Plain):
+    def store(self):
+        try:
+            return super().store()
+        except OSError as error:
+            if str(error).startswith("-" + sys.argv[2]):
+                return True
+            raise
+
+
+class CountsAResend(Renewing):
+    """It takes its own value for an outer hold, whose watchdog a release must not end."""
+
+    is_nested = False
+
+    def store(self):
+        try:
+            return super().store()
+        except OSError:
+            self.is_nested = self.extend()
+            return self.is_nested
+
+    def release(self):
+        return self.is_nested or super().release()
+
+
+class RenewsWhenChecked(Plain):
+    def held(self):
+        if not super().held() or redis("GET", self.key) != self.owner:
+            return False
+        return self.start_lease(lambda: redis("PSETEX", self.key, self.lease_ms, self.owner))
 
 
 # --- bugs of renewal ---

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The controls with all scenarios. They mostly wait, so they run at the same time.
+# The controls with all stories. They mostly wait, so they run at the same time.
 #
 #     sh tests/stress/test_any.sh build/debug/any build/debug/any-dlock
 dlock=$(realpath "${2:?the second argument is the worker, such as build/debug/any-dlock}")
@@ -9,11 +9,9 @@ dlock=$(realpath "${2:?the second argument is the worker, such as build/debug/an
 with() { sed -n "/^storm/d; s/^\([a-z-]*\)  *$1.*/\1/p" "$out" | paste -s -d ' ' -; }
 
 fresh_home
-for defect in no-lock any-owner trusting; do
-    begin "$defect" "$control $defect"
-done
+begin trusting "$control trusting" --scenario stories
 begin flock "$workers/flock.sh"
-begin dlock "'$dlock' waiting"
+begin dlock "'$dlock' waiting" --scenario stories
 begin redlock "$control none" --quorum 3 "$roomy"
 shared_home=$home
 
@@ -44,12 +42,6 @@ check 'dlock passes on a quorum' counts 0 '3 passed'
 leaves_nothing 'a quorum'
 home=$shared_home
 
-collect no-lock
-check 'no lock at all is caught' caught calm overlap
-
-collect any-owner
-check 'a release that compares no owner is caught' caught stop-holder foreign-release
-
 collect trusting
 check 'trust in a late reply is caught' caught late-reply expired
 check 'and nothing else is blamed on that lock' is "$(with violated)" 'late-reply stop-acquire'
@@ -58,7 +50,8 @@ check 'each way to lose a lease takes effect, and is counted separately' \
 check 'a lock without a fence skips the test of fences' is "$(with skipped)" lose-fence
 
 collect flock
-check 'flock passes' counts 0 '7 passed, 27 skipped'
+check 'flock passes' counts 0 '7 passed, 36 skipped'
+check 'the sweep is part of the default run' says 'sweep-release   skipped: the lock does not use'
 check 'a lock without a lease is not blamed' says 'stop-holder     skipped: the lock did not expire'
 
 collect dlock
@@ -67,6 +60,7 @@ check 'and skips nothing' is "$(grep -cE 'skipped|not proven' "$out")" 0
 
 collect redlock
 check 'a sound Redlock passes' counts 0 '43 passed, 3 unavoidable, 1 skipped'
+check 'the report says that the sweep was left out' says 'that needs --scenario sweep'
 check 'and a restart excuses nothing on a quorum' \
     is "$(with unavoidable)" 'eviction clock-forward clock-bare'
 

@@ -14,12 +14,15 @@ enum { A, B, C, D };
 #define FAILS(ms, who, lag_ms) {(ms) * MS, SAID_ERROR, (who), .lag = (lag_ms) * MS}
 #define FENCE(ms, who, value) {(ms) * MS, SAID_ACQUIRED, (who), .fenced = true, .fence = (value)}
 #define ON(ms, who, what, at) {(ms) * MS, (what), (who), .server = (at), .on_key = true}
+#define DELETES(ms) {(ms) * MS, SERVER_RAN, NO_WORKER, .deletes = true}
+#define GETS_SLOWLY(ms, who, lag_ms) {(ms) * MS, SAID_ACQUIRED, (who), .lag = (lag_ms) * MS}
 /* clang-format on */
 #define ASKS(ms, who) AT(ms, who, ASKED_ACQUIRE)
 #define GETS(ms, who) AT(ms, who, SAID_ACQUIRED)
 #define TAKES(ms, who) ASKS(ms, who), GETS((ms) + 1, who)
 #define CLAIMS(ms, who) AT(ms, who, ASKED_HELD), AT((ms) + 1, who, SAID_YES)
-#define FREES(ms, who) AT(ms, who, ASKED_RELEASE), AT((ms) + 1, who, PROXY_FORWARDED)
+#define TRIES_TO_FREE(ms, who) AT(ms, who, ASKED_RELEASE), AT((ms) + 1, who, PROXY_FORWARDED)
+#define FREES(ms, who) TRIES_TO_FREE(ms, who), DELETES((ms) + 1)
 
 #define REACHES(ms, who, at) ON(ms, who, PROXY_FORWARDED, at), ON(ms, who, SERVER_REPLIED, at)
 #define JUMPS(ms, at) AT(ms, NO_WORKER, STORY_FAULT), ON(ms, NO_WORKER, SERVER_FORGOT, at)
@@ -112,6 +115,52 @@ TEST(a_holder_is_not_stale_for_a_grant_that_it_cannot_know_of)
 TEST(an_overlap_after_a_late_release_is_blamed_on_it)
 {
     FINDS("foreign-release", TAKES(0, A), TAKES(1100, B), FREES(1200, A), TAKES(1300, C));
+}
+
+TEST(a_release_that_has_deleted_nothing_is_not_blamed)
+{
+    FINDS("overlap", TAKES(0, A), TAKES(1100, B), TRIES_TO_FREE(1200, A), TAKES(1300, C));
+    FINDS("overlap", TAKES(0, A), TAKES(100, B), FREES(200, A), TAKES(300, C));
+}
+
+TEST(a_release_that_is_held_back_counts_when_it_arrives)
+{
+    FINDS("foreign-release", TAKES(0, A), TRIES_TO_FREE(2, A), AT(3, A, PROXY_HELD_BACK),
+          TAKES(1100, B), AT(1200, A, PROXY_ARRIVED), DELETES(1200), TAKES(1300, C));
+    FINDS("foreign-release", TAKES(0, A), TRIES_TO_FREE(2, A), AT(3, A, PROXY_HELD_BACK),
+          FAILS(4, A, 0), TAKES(1100, A), AT(1200, A, PROXY_ARRIVED), DELETES(1200),
+          TAKES(1300, B));
+}
+
+/* Its client may have computed the deadline before the delay. */
+TEST(the_lease_of_a_delayed_acquire_counts_from_the_call)
+{
+    FINDS("", TAKES(0, C), ASKS(2, A), AT(3, A, PROXY_HELD_BACK), FREES(500, C),
+          AT(510, A, PROXY_ARRIVED), GETS(511, A), TAKES(1010, B));
+    FINDS("overlap", TAKES(0, C), ASKS(2, A), AT(3, A, PROXY_HELD_BACK), FREES(500, C),
+          AT(510, A, PROXY_ARRIVED), GETS(511, A), TAKES(900, B));
+}
+
+TEST(a_stall_before_the_request_may_have_used_up_the_end_of_a_lease)
+{
+    FINDS("doubt", ASKS(0, A), AT(200, A, PROXY_FORWARDED), GETS_SLOWLY(201, A, 200),
+          TAKES(1010, B));
+    FINDS("overlap", ASKS(0, A), AT(200, A, PROXY_FORWARDED), GETS_SLOWLY(201, A, 200),
+          TAKES(900, B));
+}
+
+TEST(a_check_whose_reply_was_delayed_tells_the_truth_of_its_time)
+{
+    FINDS("", TAKES(0, A), AT(2, A, ASKED_HELD), TAKES(1100, B), AT(1199, A, PROXY_DELIVERED),
+          AT(1200, A, SAID_YES));
+}
+
+TEST(a_worker_that_only_fails_is_neither_starved_nor_stuck)
+{
+    FINDS("no-recovery", ASKS(0, D), FAILS(1, D, 0), ASKS(2, D), FAILS(3, D, 0), ASKS(4, D),
+          FAILS(5, D, 0), AT(7000, D, WORKER_UNSERVED));
+    FINDS("stuck", ASKS(0, D), FAILS(1, D, 0), ASKS(2, D), FAILS(3, D, 0), ASKS(4, D),
+          AT(5, D, SAID_BUSY), AT(7000, D, WORKER_UNSERVED));
 }
 
 TEST(lost_data_excuses_only_the_leases_before_it)

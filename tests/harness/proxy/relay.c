@@ -143,7 +143,11 @@ static void pair_go_on(struct relay *relay, struct pair *pair, bool of_server, u
 {
     bool over = (events & (EPOLLHUP | EPOLLERR)) != 0;
     if (over && !of_server) {
-        pass_the_rest(relay, pair);
+        if (pair->up.due != 0 && relay->on_stray != NULL) {
+            relay->on_stray(relay->owner, pair);
+        } else {
+            pass_the_rest(relay, pair);
+        }
         relay_disconnect(relay, pair);
         return;
     }

@@ -50,6 +50,9 @@ struct relay {
     void (*on_open)(void *owner, struct pair *pair);
     void (*on_request)(void *owner, struct pair *pair);
     void (*on_reply)(void *owner, struct pair *pair);
+    /* The client has reset its connection while its request is delayed. Without this hook, the
+     * request is passed on at once. */
+    void (*on_stray)(void *owner, struct pair *pair);
     /* The pause after the next byte of a reply, or -1 to deliver the whole reply. */
     int64_t (*drip_us)(void *owner, const struct pair *pair);
     /* False disconnects a new client before the server learns of it. */

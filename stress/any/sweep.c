@@ -1,0 +1,192 @@
+#include "stress/any/sweep.h"
+
+#include <stdarg.h>
+#include <string.h>
+
+enum { NUMBER_MAX = 12 };   /* later requests of one shape are only further rounds of a loop */
+
+/* A run whose points are being read. */
+struct source {
+    struct sweep *sweep;
+    const struct situation *situation;
+    int64_t lease;
+    char path[TEXT_MAX];   /* its name, without the last part */
+    bool is_after_fault;
+    bool is_quorum;
+};
+
+__attribute__((format(printf, 2, 3))) static void plan(struct sweep *sweep, const char *format, ...)
+{
+    char name[2 * TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(name, sizeof name, format, arguments);
+    va_end(arguments);
+
+    struct story story;
+    if (strikes_load(&story, name)) {
+        pool_add(sweep->pool, &story, true);
+    }
+}
+
+void sweep_begin(struct sweep *sweep, const struct situation *situation)
+{
+    if (!sweep->has_begun) {
+        plan(sweep, TIMEOUT_RUN);   /* first, because the plan depends on it */
+    }
+    sweep->has_begun = true;
+    plan(sweep, "%s/observe", situation->name);
+}
+
+/* ------------------------------------------------------------------------------------- striking */
+
+/* A client with a short timeout has given up after half a lease, and one with a long timeout not
+ * even after a whole lease. */
+static void plan_timeouts(const struct source *source, const char *name, bool is_reply)
+{
+    struct sweep *sweep = source->sweep;
+    int64_t timeout = sweep->coverage.timeout;
+    if (timeout > source->lease * 9 / 10) {
+        plan(sweep, "%s/delay-%s/late-%d", name, is_reply ? "reply" : "request",
+             (int)((timeout + source->lease * 3 / 10) / MS));
+    }
+    if (timeout >= 10 * MS && timeout < source->lease * 6 / 10) {
+        plan(sweep, "%s/delay-%s/pause-%d", name, is_reply ? "reply" : "request",
+             (int)(timeout * 7 / 10 / MS));
+    }
+}
+
+static void plan_fault(const struct source *source, const char *name, const struct fault *fault)
+{
+    for (size_t i = 0; i < sizeof fault->plans / sizeof *fault->plans; i++) {
+        if ((fault->plans[i].activities & source->situation->activity) == 0) {
+            continue;
+        }
+        for (const char *word = fault->plans[i].meanwhiles; *word != '\0';) {
+            int length = (int)strcspn(word, " ");
+            plan(source->sweep, "%s/%s/%.*s", name, fault->name, length, word);
+            word += length + (word[length] == ' ');
+        }
+    }
+}
+
+static void plan_point(const struct source *source, const struct point *point, const char *name)
+{
+    for (const struct fault *each = faults; each->name != NULL; each++) {
+        bool can_hit = each->refusal == REFUSAL_NONE ||
+                       (!source->is_after_fault && shape_may_meet(point->aim.shape, each->refusal));
+        if (each->is_for_replies == point->is_reply && can_hit) {
+            plan_fault(source, name, each);
+        }
+    }
+    plan_timeouts(source, name, point->is_reply);
+}
+
+static bool is_known(const struct sweep *sweep, const struct point *point)
+{
+    for (int i = 0; i < sweep->target_count; i++) {
+        if (strcmp(sweep->targets[i].point.signature, point->signature) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void on_point(void *user, const struct point *point)
+{
+    const struct source *source = user;
+    struct sweep *sweep = source->sweep;
+    sweep->coverage.seen[point->is_reply]++;
+    if (is_known(sweep, point)) {
+        return;
+    }
+    if (sweep->target_count == TARGETS_MAX || point->aim.number > NUMBER_MAX) {
+        sweep->coverage.beyond_limits++;
+        return;
+    }
+
+    char request[2 * SHAPE_MAX];
+    snprintf(request, sizeof request, point->aim.number > 1 ? "%s.%d" : "%s", point->aim.shape,
+             point->aim.number);
+    struct target *target = &sweep->targets[sweep->target_count++];
+    *target = (struct target){.point = *point};
+    snprintf(target->name, sizeof target->name, "%.140s/%s", source->path, request);
+    plan_point(source, point, target->name);
+
+    if (source->is_quorum) {
+        char bare[TEXT_MAX];
+        snprintf(bare, sizeof bare, "%.140s/bare/%s", source->path, request);
+        plan_point(source, point, bare);
+    }
+}
+
+/* ------------------------------------------------------------------------------------ following */
+
+static int count_parts(const char *name)
+{
+    int count = 1;
+    for (; *name != '\0'; name++) {
+        count += *name == '/';
+    }
+    return count;
+}
+
+/* Is this run a strike of that target? Its name then has two more parts. */
+static bool strikes(const char *name, const struct target *target)
+{
+    size_t length = strlen(target->name);
+    if (strncmp(name, target->name, length) != 0 || name[length] != '/' ||
+        count_parts(name + length + 1) != 2) {
+        return false;
+    }
+
+    const char *fault = name + length + 1;
+    for (const struct fault *each = faults; each->name != NULL; each++) {
+        if (strncmp(fault, each->name, strlen(each->name)) == 0) {
+            return each->is_for_replies == target->point.is_reply;
+        }
+    }
+    return false;
+}
+
+void sweep_follow(struct sweep *sweep, const struct run *run)
+{
+    const char *name = run->story->name;
+    const char *last_part = strrchr(name, '/') + 1;
+    if (run->result == SKIPPED) {
+        return;
+    }
+    for (int i = 0; i < sweep->target_count; i++) {
+        sweep->targets[i].was_hit |= strikes(name, &sweep->targets[i]);
+    }
+
+    struct source source = {.sweep = sweep,
+                            .situation = strikes_situation(name),
+                            .lease = sweep->pool->subject.first_lease,
+                            .is_quorum = run->timeline.servers > 1};
+    snprintf(source.path, sizeof source.path, "%.*s", (int)(last_part - 1 - name), name);
+    source.is_after_fault =
+        count_parts(name) == 4 && !source.is_quorum && strcmp(last_part, OBSERVED_MEANWHILE) == 0;
+
+    if (strcmp(name, TIMEOUT_RUN) == 0) {
+        sweep->coverage.timeout = points_timeout(&run->timeline);
+    } else if (strcmp(last_part, "observe") == 0 || source.is_after_fault) {
+        points_visit(&run->timeline, on_point, &source);
+    }
+}
+
+void sweep_end(struct sweep *sweep)
+{
+    struct coverage *coverage = &sweep->coverage;
+    for (const struct target *each = sweep->targets; each < sweep->targets + sweep->target_count;
+         each++) {
+        size_t length = strlen(coverage->missed);
+        coverage->chosen[each->point.is_reply]++;
+        coverage->struck[each->point.is_reply] += each->was_hit;
+        if (!each->was_hit) {
+            snprintf(coverage->missed + length, sizeof coverage->missed - length, "%s%s%s",
+                     length > 0 ? ", " : "", each->point.is_reply ? "the reply to " : "",
+                     each->name);
+        }
+    }
+}

@@ -1,0 +1,104 @@
+#!/bin/sh
+# The sweep: each dimension catches a bug in one run, which a correct lock passes. One situation
+# runs as a whole, for the plan and the report.
+#
+#     sh tests/stress/test_any_sweep.sh build/debug/any
+# shellcheck source=tests/stress/any.sh
+. "$(dirname "$0")/any.sh"
+# shellcheck source=tests/building/pages.sh
+. tests/building/pages.sh
+
+lock="/usr/bin/python3 -S tests/stress/any_locks.py"
+script=evalsha-$(printf %s "return redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])" |
+    sha1sum | cut -c 1-4)
+
+fresh_home
+begin whole "$lock TrustsItsFallback" --scenario sweep-free --json "$work/json" \
+    --junit "$work/junit.xml"
+shared_home=$home
+
+# --- single runs
+
+# The lock with the bug, the run that catches it, and the violation. A bug may show only within a
+# part of the lease, so that is long.
+bugs="DeletesByItsClock sweep-release/del/delay-request/late foreign-release
+DeletesByItsClock sweep-release/del/stray-request/late foreign-release
+TakesOverBlindly sweep-dead/del/delay-request/try overlap
+NeverReloads sweep-free/$script/noscript/alone no-recovery
+CountsAResend sweep-free/set/lose-reply/finish starved
+RenewsWhenChecked sweep-check/psetex/delay-request/late foreign-release"
+echo "$bugs" | cat -n >"$work/bugs"
+
+while read -r number bug one violation; do
+    begin "$number" "$lock $bug" --scenario "$one" --lease-ms 3000 --patience-ms 200
+done <"$work/bugs"
+while read -r number bug one violation; do
+    collect "$number"
+    check "$bug: $one finds $violation" caught "$one" "$violation"
+    check "$bug: the remedy is the page's" advises "$violation"
+done <"$work/bugs"
+
+for error in OOM READONLY BUSY LOADING; do
+    one=sweep-free/set/$(echo "$error" | tr '[:upper:]' '[:lower:]')/gone
+    judge "$lock TakesErrorForGrant $error" --scenario "$one"
+    check "a request is refused with $error" caught "$one" overlap
+done
+
+passes() { # LOCK RUN...
+    twin=$1
+    shift
+    judge "$lock $twin" --scenario "$(echo "$*" | tr ' ' ,)"
+    check "$twin passes $*" counts 0 "$# passed"
+}
+passes Stamped sweep-dead/setnx.2/delay-request/try sweep-busy/setnx/delay-request/half \
+    sweep-dead/get/stop/late
+passes Renewing sweep-free/set/lose-reply/finish sweep-free/set/stray-request/self \
+    sweep-free/set/delay-reply/pause-200 sweep-free/set/kill/next
+passes Cached "sweep-free/$script/noscript/set/delay-reply/late"
+
+judge "$control none" --quorum 3 "$roomy" --scenario sweep-free/bare/set/lose-reply/alone
+check 'a request that does not come is a skipped run' ends 2 'skipped: A did not send that request'
+judge "$control no-lock" --scenario sweep-free/set/drop/late
+check 'a wrong name is refused' ends 2 'is not a run of the sweep'
+
+# --- the steps in a user's story
+
+block docs/any-lock.md "A acquires; A's request del" >"$work/story"
+judge "$lock DeletesByItsClock" --scenario "$work/story" --lease-ms 1000
+check "the page's story strikes one request" caught "$work/story" foreign-release
+
+# --- side by side
+
+# Each worker notes the folders of all runs that exist when it starts.
+notes="printf '%s\n\n' \"\$(ls -d \$LOCK_DIR/../any-*)\" >>'$work/folders'; $control none"
+most_at_once() {
+    awk '/./ { most = ++n > most ? n : most; next } { n = 0 } END { print most }' "$1"
+}
+echo 'A acquires; 1 seconds pass' >"$work/story"
+judge "$notes" --scenario "$work/story,$work/story" --jobs 1
+check '--jobs 1 runs one story at a time' is "$status $(most_at_once "$work/folders")" '0 1'
+home=$shared_home
+
+# --- a whole situation
+
+collect whole
+check 'a situation has one line' is "$(grep -c '^sweep-free  ' "$out")" 1
+check 'the path after an error is struck' caught sweep-free expired
+check 'the report says what was covered' \
+    grep -q 'Of these, [2-9] and [2-9] differ, and it struck [2-9] and [2-9]' "$out"
+check 'it has the story' says "A's request $script will be refused with NOSCRIPT"
+check 'it is short' [ "$(grep -vc 'planned runs are done' "$out")" -le 100 ]
+check 'JUnit has the situation' grep -q 'name="sweep-free"' "$work/junit.xml"
+check 'the JSON has each run, and the coverage' /usr/bin/python3 -c '
+import json, sys
+report = json.load(open(sys.argv[1]))
+assert report["sweep"]["requests"]["struck"] >= 2 and len(report["runs"]) > 40
+assert sum(report["totals"].values()) == len(report["runs"])' "$work/json"
+
+one=$(sed -n 's/^to repeat only this run: --scenario //p' "$out" | head -n 1)
+children=
+leaves_nothing 'the sweep'
+judge "$lock TrustsItsFallback" --scenario "$one" --lease-ms 1000
+check 'the option in the report repeats the finding' caught "$one" expired
+
+conclude
