@@ -25,7 +25,7 @@ version=$(macro DLOCK_VERSION_MAJOR).$(macro DLOCK_VERSION_MINOR).$(macro DLOCK_
 same 'line 1 has the version of the macros' "$version" \
     "$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)"
 same 'the changelog begins with it' "$version" \
-    "$(sed -n 's/^## //p' CHANGELOG.md | head -n 1)"
+    "$(sed -n '/^## Not yet released$/d; s/^## //p' CHANGELOG.md | head -n 1)"
 
 defaults=$(sed -n 's/^#define DLOCK_DEFAULT_\([A-Z_]*\) .*/\1/p' dlock.h)
 for default in $defaults; do
