@@ -49,6 +49,7 @@ int main(void) { return dlock_open("rediss://localhost", NULL, NULL) == NULL; }
 END
 run 120 sh -ec "${CC:-cc} -o built-in main.c plugin.o ${HIREDIS_LIBS:--lhiredis} \
     -l:libssl.a -l:libcrypto.a -ldl -lpthread; PATH=. LD_DEBUG=libs built-in"
+# shellcheck disable=SC2016 # it is for eval
 check 'a program that contains OpenSSL does not search for itself as a library' \
     eval 'is "$status" 0 && ! says "library=built-in"'
 
