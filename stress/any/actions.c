@@ -62,8 +62,15 @@ static bool give_up(struct stage *stage, const struct worker *waiter)
                                 "the lock did not expire while its holder was alive");
         }
     }
+
+    /* The last worker can show that the lock is stuck only after the others have left. */
+    bool is_early = false;
+    for (int i = 0; i < LAST_WORKER && waiter->index == LAST_WORKER; i++) {
+        is_early = is_early || stage->workers[i].process.pid != 0;
+    }
     if (timeline->ending == END_COMPLETE) {
-        timeline_add(timeline, WORKER_UNSERVED, waiter->index, "still waits");
+        timeline_add(timeline, is_early ? WORKER_KEPT_OUT : WORKER_UNSERVED, waiter->index,
+                     "still waits");
     }
     return false;
 }

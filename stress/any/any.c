@@ -7,6 +7,7 @@
  * The sweep (sweep.c) reads the lock's requests from timelines (points.c), and writes a story for
  * each way to strike them (strikes.c). All stories run side by side (pool.c). */
 #include "stress/any/attempt.h"
+#include "stress/any/machine.h"
 #include "stress/any/scenarios.h"
 #include "stress/any/sweep.h"
 #include "stress/shared/program/program.h"
@@ -323,6 +324,7 @@ static int run_all(struct report *report)
         .subject.first_lease = settings.lease_ms * MS,
         .servers = (int)settings.servers,
         .attempts = (int)settings.attempts,
+        .processors = processors_available(),
         .jobs = (int)settings.jobs,
         .accepted = settings.report.accepted,
     };

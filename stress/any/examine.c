@@ -167,6 +167,10 @@ bool examine(struct stage *stage)
 {
     struct worker *victim = &stage->workers[VICTIM];
     struct worker *rival = &stage->workers[RIVAL];
+    if (rival->process.pid == 0) {
+        return timeline_end(stage->timeline, END_FATAL, "the story needs B to examine the lock");
+    }
+
     int64_t began = timeline_now(stage->timeline);
     bool good = recover(stage, victim) && go_on(stage, victim);
 

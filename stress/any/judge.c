@@ -67,7 +67,7 @@ struct party {
     int64_t undecided;       /* the library chose its answer after this time     */
     int64_t last_release;    /* when its last request to release a lock arrived  */
     bool release_is_late;    /* such a request is held back                      */
-    bool was_struck;         /* a fault has hit a request or reply of that call  */
+    int64_t struck_at;       /* when a fault last hit that call; 0 = none has    */
     int failures;            /* its last answers in a row that were "error"      */
     int64_t alive_until;     /* its last line if it exited by itself; else never */
     server_set first;        /* no request reached these before that call's did  */
@@ -152,11 +152,12 @@ static int64_t attempt_before(const struct party *party, const struct event *ans
  * may have got a minority during that hold.
  *
  * A client may compute its deadline itself, before a delay that it cannot see. So after a fault,
- * the lease counts from the call. */
+ * the lease counts from the call, unless the client has then waited long by its own choice. */
 static int64_t earliest_begin(const struct court *court, const struct event *answer)
 {
     const struct party *party = &court->parties[answer->worker];
-    if (party->was_struck) {
+    int64_t waited_since = answer->time - answer->lag - party->struck_at;
+    if (party->struck_at > 0 && waited_since < court->lease / 2) {
         return party->call->time;
     }
 
@@ -456,7 +457,7 @@ static void follow_requests(struct party *party, const struct event *event)
         party->release_is_late = party->release_is_late || releases;
     }
     if (kind >= PROXY_DELIVERED && kind <= PROXY_STRUCK) {
-        party->was_struck = true;
+        party->struck_at = event->time;
     }
 }
 
@@ -469,7 +470,7 @@ static void follow_worker(struct court *court, const struct event *event)
         party->first_request = 0;
         party->undecided = event->time;
         party->first = party->granted = party->delayed = 0;
-        party->was_struck = false;
+        party->struck_at = 0;
     } else if (kind >= SAID_ACQUIRED && kind <= SAID_OTHER) {
         party->failures = kind == SAID_ERROR ? party->failures + 1 : 0;
     } else if (kind == PROXY_DELIVERED && party->call != NULL &&

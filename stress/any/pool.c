@@ -2,12 +2,11 @@
 #include "stress/any/pool.h"
 
 #include "stress/any/attempt.h"
-#include "stress/any/memory.h"
+#include "stress/any/machine.h"
 #include "stress/shared/program/program.h"
 
 #include <errno.h>
 #include <poll.h>
-#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -18,7 +17,7 @@
 
 enum {
     JOBS_PER_PROCESSOR = 16,
-    AHEAD_MAX = 512,   /* results that are kept while an earlier story runs */
+    EVENTS_AHEAD_MAX = 400000,   /* of the results that wait for an earlier story */
     POLL_MS = 200      /* a signal may come just before poll() */
 };
 
@@ -81,22 +80,12 @@ static bool may_share(const struct job *job)
            (job->story.traits & IS_FAULT) != 0;
 }
 
-/* The other workers would meet that fault in the next story. */
-static bool flushes_scripts(const struct story *story)
-{
-    bool flushes = false;
-    for (int i = 0; i < story->count; i++) {
-        flushes = flushes || story->steps[i].aim.refusal == REFUSAL_NOSCRIPT;
-    }
-    return flushes;
-}
-
 /* True: the stage is still open. */
 static bool play(struct stage *stage, const struct story *story, int fd, bool measures)
 {
     bool is_open = attempt_open(stage, story);
     struct opening opening = {*stage->subject, is_open && measures ? memory_of(stage) : 0};
-    stage->keeps = stage->keeps && is_open && !flushes_scripts(story);
+    stage->keeps = stage->keeps && is_open;
     if (transfer(fd, &opening, sizeof opening, true) && is_open) {
         steps_play(stage, story->steps, story->count);
     }
@@ -245,12 +234,6 @@ static void start(struct pool *pool, struct job *job)
     }
 }
 
-static int count_processors(void)
-{
-    cpu_set_t set;
-    return sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1;
-}
-
 static void receive_opening(struct pool *pool, struct job *job)
 {
     struct opening opening;
@@ -263,7 +246,7 @@ static void receive_opening(struct pool *pool, struct job *job)
     if (pool->jobs == 0 && opening.memory > 0) {
         /* The other half is for workers that grow, and for the rest of the machine. */
         int64_t fit = memory_available() / 2 / opening.memory;
-        pool->jobs = (int)MAX(MIN(fit, MIN(JOBS_PER_PROCESSOR * count_processors(), JOBS_MAX)), 1);
+        pool->jobs = (int)MAX(MIN(fit, MIN(JOBS_PER_PROCESSOR * pool->processors, JOBS_MAX)), 1);
     }
 }
 
@@ -308,10 +291,12 @@ static void start_some(struct pool *pool)
     int starting = count_in_state(pool, JOB_STARTING);
     int running = starting + count_in_state(pool, JOB_PLAYING);
     int most = pool->subject.known ? MAX(pool->jobs, 1) : 1;
-    int room = MIN(most - running, count_processors() - starting);
+    int room = MIN(most - running, pool->processors - starting);
 
-    struct job *job = pool->first;
-    for (int ahead = 0; job != NULL && room > 0 && ahead < AHEAD_MAX; ahead++, job = job->next) {
+    size_t events = 0;
+    for (struct job *job = pool->first; job != NULL && room > 0 && events < EVENTS_AHEAD_MAX;
+         job = job->next) {
+        events += job->run.timeline.count;
         if (job->state == JOB_QUEUED) {
             start(pool, job);
             room--;

@@ -23,6 +23,7 @@ struct pool {
     struct subject subject;
     int servers;
     int attempts;
+    int processors;
     int jobs;   /* the most that run at a time; 0 = as many as fit into the memory */
     int round;
     const bool *accepted;   /* for each rule */

@@ -229,7 +229,7 @@ static void print_coverage(FILE *out, const struct coverage *coverage)
         fprintf(out, "The lock stops waiting for a reply after %.2f s.\n",
                 in_seconds(coverage->timeout));
     } else {
-        fprintf(out, "The lock showed no timeout, so no path after one was struck.\n");
+        fprintf(out, "The lock showed no timeout.\n");
     }
 }
 
@@ -451,7 +451,7 @@ static bool write_summary(struct report *report, const char *verdict, const char
     struct summary summary = {.program = program_name(),
                               .verdict = verdict,
                               .details = totals,
-                              .seconds = report->seconds,
+                              .seconds = in_seconds(relay_clock_us() - report->began),
                               .cases = report->cases,
                               .count = (size_t)report->case_count};
     if (why_incomplete(report) != NULL) {
@@ -487,6 +487,9 @@ static void print_example(FILE *out, const struct run *run, size_t events)
         print_story(out, run->story);
     }
     print_excerpt(out, run, events);
+    if (run->result == NOT_PROVEN) {
+        fprintf(out, "not proven: %s\n", run->timeline.why);
+    }
     fprintf(out, "to repeat only this run: --scenario %s\n", run->story->name);
 }
 
@@ -544,7 +547,7 @@ static bool print_examples(const struct report *report)
 
 bool report_open(struct report *report, const struct report_options *options)
 {
-    *report = (struct report){.options = *options};
+    *report = (struct report){.options = *options, .began = relay_clock_us()};
     if (options->json != NULL) {
         report->json = fopen(options->json, "we");
         if (report->json == NULL) {
@@ -621,6 +624,10 @@ void report_sweep(struct report *report, const struct coverage *coverage)
 
         char *remarks = remarks_of(tally, result);
         printf("%-15s %s: %s\n", situations[i].name, result_names[result], remarks);
+        if (outcomes[result] == OUTCOME_FAILED || outcomes[result] == OUTCOME_ERROR) {
+            free(remarks);   /* its failed runs are cases already */
+            continue;
+        }
         add_case(report, (struct summary_case){.group = "scenario",
                                                .name = case_name(situations[i].name, report->round),
                                                .outcome = outcomes[result],
@@ -662,7 +669,7 @@ void report_add(struct report *report, const struct run *run)
         fprintf(report->json, "%s\n  {", report->runs > 0 ? "," : "");
         json_run(report->json, run, events);
     }
-    if (!run->is_of_sweep || events > 0) {
+    if (!run->is_of_sweep || events > 0 || run->result == NOT_PROVEN) {
         add_case(report, case_of(run, events));
     }
     report->runs++;
@@ -671,7 +678,6 @@ void report_add(struct report *report, const struct run *run)
         report->found[rule] += run->ruling.breaches[rule].event != NULL;
     }
     report->totals[run->result]++;
-    report->seconds += run->seconds;
 }
 
 void report_end_early(struct report *report, const char *why, const struct run *run)

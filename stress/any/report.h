@@ -70,7 +70,7 @@ struct report {
     int found[RULES];              /* the runs that broke each rule             */
     struct example examples[RULES];
     struct example not_proven;
-    double seconds;
+    int64_t began;
     struct summary_case *cases;    /* it owns their texts                       */
     int case_count;
     int round;

@@ -235,7 +235,11 @@ bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock
     (void)!getrandom(&id, sizeof id, 0);
     timeline_restart(timeline);
     stage->paused_until = 0;
-    bool good = *stage->directory != '\0' || open_backends(stage, shifts_clock);
+
+    /* A script that the last story has loaded would change which requests the new A sends. */
+    bool is_kept = *stage->directory != '\0';
+    bool good =
+        is_kept ? backend_flush_scripts(&stage->backends[0]) : open_backends(stage, shifts_clock);
     bool is_new[WORKERS] = {false};
     for (int i = 0; i < WORKERS && good; i++) {
         struct worker *worker = &stage->workers[i];

@@ -11,7 +11,7 @@ struct source {
     const struct situation *situation;
     int64_t lease;
     char path[TEXT_MAX];   /* its name, without the last part */
-    bool is_after_fault;
+    bool may_refuse;   /* an error can follow an error, but it is no sequel to a lost message */
     bool is_quorum;
 };
 
@@ -74,7 +74,7 @@ static void plan_point(const struct source *source, const struct point *point, c
 {
     for (const struct fault *each = faults; each->name != NULL; each++) {
         bool can_hit = each->refusal == REFUSAL_NONE ||
-                       (!source->is_after_fault && shape_may_meet(point->aim.shape, each->refusal));
+                       (source->may_refuse && shape_may_meet(point->aim.shape, each->refusal));
         if (each->is_for_replies == point->is_reply && can_hit) {
             plan_fault(source, name, each);
         }
@@ -149,14 +149,20 @@ static bool strikes(const char *name, const struct target *target)
     return false;
 }
 
+static bool has_refusal(const struct story *story)
+{
+    bool has = false;
+    for (int i = 0; i < story->count; i++) {
+        has = has || story->steps[i].aim.refusal != REFUSAL_NONE;
+    }
+    return has;
+}
+
 void sweep_follow(struct sweep *sweep, const struct run *run)
 {
     const char *name = run->story->name;
     const char *last_part = strrchr(name, '/') + 1;
-    if (run->result == SKIPPED) {
-        return;
-    }
-    for (int i = 0; i < sweep->target_count; i++) {
+    for (int i = 0; i < sweep->target_count && run->result != SKIPPED; i++) {
         sweep->targets[i].was_hit |= strikes(name, &sweep->targets[i]);
     }
 
@@ -165,12 +171,13 @@ void sweep_follow(struct sweep *sweep, const struct run *run)
                             .lease = sweep->pool->subject.first_lease,
                             .is_quorum = run->timeline.servers > 1};
     snprintf(source.path, sizeof source.path, "%.*s", (int)(last_part - 1 - name), name);
-    source.is_after_fault =
+    bool is_after_fault =
         count_parts(name) == 4 && !source.is_quorum && strcmp(last_part, OBSERVED_MEANWHILE) == 0;
+    source.may_refuse = !is_after_fault || has_refusal(run->story);
 
     if (strcmp(name, TIMEOUT_RUN) == 0) {
         sweep->coverage.timeout = points_timeout(&run->timeline);
-    } else if (strcmp(last_part, "observe") == 0 || source.is_after_fault) {
+    } else if (strcmp(last_part, "observe") == 0 || is_after_fault) {
         points_visit(&run->timeline, on_point, &source);
     }
 }

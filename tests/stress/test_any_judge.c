@@ -141,6 +141,12 @@ TEST(the_lease_of_a_delayed_acquire_counts_from_the_call)
           AT(510, A, PROXY_ARRIVED), GETS(511, A), TAKES(900, B));
 }
 
+TEST(a_long_wait_after_the_delay_begins_a_new_lease)
+{
+    FINDS("overlap", TAKES(0, A), ASKS(2, B), AT(3, B, PROXY_STRUCK), AT(4, B, PROXY_DELIVERED),
+          GETS(1010, B), TAKES(1500, C));
+}
+
 TEST(a_stall_before_the_request_may_have_used_up_the_end_of_a_lease)
 {
     FINDS("doubt", ASKS(0, A), AT(200, A, PROXY_FORWARDED), GETS_SLOWLY(201, A, 200),

@@ -88,7 +88,8 @@ check 'the report says what was covered' \
     grep -q 'Of these, [2-9] and [2-9] differ, and it struck [2-9] and [2-9]' "$out"
 check 'it has the story' says "A's request $script will be refused with NOSCRIPT"
 check 'it is short' [ "$(grep -vc 'planned runs are done' "$out")" -le 100 ]
-check 'JUnit has the situation' grep -q 'name="sweep-free"' "$work/junit.xml"
+check 'JUnit has each failed run once' is "$(grep -c '<failure' "$work/junit.xml")" \
+    "$(sed -n 's/^sweep-free .* in \([0-9]*\) of .*/\1/p' "$out")"
 check 'the JSON has each run, and the coverage' /usr/bin/python3 -c '
 import json, sys
 report = json.load(open(sys.argv[1]))

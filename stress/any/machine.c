@@ -1,5 +1,7 @@
-#include "stress/any/memory.h"
+#define _GNU_SOURCE
+#include "stress/any/machine.h"
 
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -102,4 +104,18 @@ int64_t memory_available(void)
     int64_t machine = number_in("/proc/meminfo", "MemAvailable:") * KB;
     int64_t container = room_in_cgroups();
     return MAX(MIN(machine, container), 0);
+}
+
+/* A container can see all processors of its host, and have a quota for only a few. */
+int processors_available(void)
+{
+    enum { USUAL_PERIOD_US = 100000 };
+    cpu_set_t set;
+    int count = sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 1;
+
+    int64_t quota = number_in("/sys/fs/cgroup/cpu.max", "");
+    if (quota < 0) {
+        quota = number_in("/sys/fs/cgroup/cpu/cpu.cfs_quota_us", "");
+    }
+    return quota > 0 ? (int)MIN(count, (quota + USUAL_PERIOD_US - 1) / USUAL_PERIOD_US) : count;
 }
