@@ -127,7 +127,7 @@ static void judge_late_ask(struct world *world, struct socket *socket)
         route->late_asks++;
     }
 
-    if (route->late_asks > LATE_ASKS) {
+    if (route->late_asks > LATE_ASKS + route->has_slow_scout) {
         find(world, "client %d stays at an address that name %d has left", socket->client,
              route->address.pod);
     }

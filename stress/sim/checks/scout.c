@@ -55,6 +55,20 @@ static bool is_elsewhere(const struct world *world, const struct socket *scout)
     return false;
 }
 
+/* A call on a quorum ends when a majority has replied. Nothing then drives the scout of a slower
+ * server until the next call, so the client learns of the move one call later. */
+static void note_slow_scout(struct world *world, const struct socket *scout)
+{
+    bool has_rested = world->quorum.need > 0 && world->now - scout->dialled_at > REFRESH_US;
+    for (int i = 0; i < world->socket_count && has_rested; i++) {
+        struct socket *other = &world->sockets[i];
+        if (other->client == scout->client &&
+            other->route.address.pod == scout->route.address.pod) {
+            other->route.has_slow_scout = true;
+        }
+    }
+}
+
 bool scout_executes(struct world *world, struct socket *socket, const struct order *order,
                     struct model_switches *switches)
 {
@@ -68,6 +82,7 @@ bool scout_executes(struct world *world, struct socket *socket, const struct ord
     }
 
     if (word_is(request, 0, "HELLO")) {
+        note_slow_scout(world, socket);
         reply_to_hello(world, socket, switches);
         return true;
     }

@@ -122,6 +122,7 @@ struct route {
     int64_t vouched_at; /* a lookup gives the client this address then; NEVER = none has yet */
     int late_asks; /* since the name has left this address */
     int64_t late_ask_at;
+    bool has_slow_scout; /* on a quorum, a call has ended before the scout */
 };
 
 /* --- names.c */

@@ -87,6 +87,19 @@ static bool stays(struct world *world, bool excuse)
     return world->broken;
 }
 
+static bool stays_after_a_slow_scout(struct world *world, bool excuse)
+{
+    struct socket *socket = socket_to(world, 0);
+    world->names.pods[0] = (struct pod){.generation = 1, .remains = REMAINS_SERVER};
+    socket->route.has_slow_scout = true;
+
+    for (int i = 0; i < (excuse ? 4 : 5); i++) {
+        world->now += 7 * SECOND;
+        judge_named_command(world, socket, &(struct order){.command = COMMAND_ASK});
+    }
+    return world->broken;
+}
+
 static bool renews_late(struct world *world, bool excuse)
 {
     struct client *client = &world->clients[0];
@@ -145,6 +158,7 @@ const struct trial names_trials[] = {
     {fails_open, "no server answers when it goes on without the lock"},
     {looks_up, "it is in use when it looks up the name of an open connection"},
     {stays, "its lookups fail while it stays at an address that the name has left"},
+    {stays_after_a_slow_scout, "it stays for only one more call after a slow scout"},
     {renews_late, "its late renewal follows a name that has just moved"},
     {NULL, NULL},
 };
