@@ -181,7 +181,7 @@ done
 # shellcheck disable=SC2086 # words
 wait $waiters
 for sample in README-1.c README-2.c README-1.cc; do
-    check "$sample says why it has no lock" grep -q 'held' "$work/$sample.said"
+    check "$sample says why it has no lock" grep -q 'not acquired' "$work/$sample.said"
 done
 redis del lock:orders:42 >/dev/null
 
