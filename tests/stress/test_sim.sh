@@ -200,8 +200,10 @@ finds credulous '/^static void dlocki_commands_leave/,/^}/{
     s/if (dlocki_is_unconfirmed(link))/if (true)/
     }' --names --sentinels --faults wrong-answer
 check 'credulous: a wrong answer does harm' says 'although its connection'
-finds settled 's/ == DLOCKI_FOUND_OURS && !dlocki_is_unlisted(.*))/ != DLOCKI_FOUND_NOTHING)/' \
-    --names --plain --faults name-moves
+finds settled '/^static void dlocki_on_scout_end/,/^}/{
+    s/ == DLOCKI_FOUND_OURS && .*/ != DLOCKI_FOUND_NOTHING) {/
+    s/return; .*rotates.*/node->link.connection.missing_until = 0; return;/
+    }' --names --plain --faults name-moves
 check 'settled: a real move is not followed' says 'stays at an address that name'
 finds hasty 's/ && factory->now < link->node->shares_until//' --names --faults slow-login
 check 'hasty: a slow login is skipped' says 'gives up a slow login'
