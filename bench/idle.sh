@@ -6,7 +6,7 @@
 
 dlock=$(realpath "${1:?usage: sh bench/idle.sh PROGRAM}")
 cd "$(dirname "$0")/.." || exit 1
-. tests/cli/command.sh >/dev/null
+. tests/harness/command/command.sh >/dev/null
 key=idle
 seconds=120
 

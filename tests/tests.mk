@@ -73,9 +73,9 @@ build/debug/stress/any/workers/dlock.o: OUR_FLAGS += -iquote $(DECLARED)
 WHOLE = 'tests/examples/test_dinner.sh build/$(1)/dinner' \
     'tests/examples/test_examples.sh build/$(1)/' \
     $(patsubst %,'% build/$(1)/mutex',$(wildcard tests/stress/test_mutex*.sh))
-CLI = $(patsubst %,'% build/$(1)/dlock',$(filter-out $(2),$(wildcard tests/cli/test_command*.sh)))
+CLI = $(patsubst %,'% build/$(1)/dlock',$(filter-out $(2),$(wildcard tests/cli/*/test_*.sh)))
 # These compile their own programs without a sanitizer, so `make asan` would only repeat them.
-SELF_BUILT := tests/cli/test_command_layers.sh tests/cli/test_command_portable.sh
+SELF_BUILT := $(wildcard tests/cli/building/test_*.sh)
 # The programs that scripts use without naming them. The second argument leaves out the examples.
 UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 
@@ -96,15 +96,15 @@ NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(N
 LONG_ENGINE := $(addprefix test_engine_,patience awake replies)
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
     $(filter-out $(OWN_COPY) $(LONG_ENGINE),$(call TESTS_IN,engine unit))
-CORE_SCRIPTS := $(addprefix tests/building/test_,languages.sh layers.sh)
+CORE_SCRIPTS := $(addprefix tests/building/header/test_,languages.sh layers.sh)
 CONTROLS = 'tests/stress/test_any_short.sh build/$(1)/any build/$(1)/any-dlock'
 SHORT_SIMULATION := 'tests/stress/test_sim_short.sh build/debug/sim 20'
 CORE := $(CORE_SCRIPTS) $(SHORT_SIMULATION) $(call CONTROLS,debug) \
     $(CORE_TESTS:%=build/debug/%) $(call REPLAY,debug,--mutations 20)
 # make test-rest, in three parts: scripts that mostly compile or simulate; the suites of the library
 # and the command, which `make check` runs only under ASan; and the others.
-SAMPLES := $(addprefix tests/building/test_,docs.sh guide.sh containers.sh)
-REST_COMPUTING := $(filter-out $(CORE_SCRIPTS) $(SAMPLES),$(wildcard tests/building/test_*.sh)) \
+SAMPLES := $(addprefix tests/building/manual/test_,docs.sh guide.sh containers.sh)
+REST_COMPUTING := $(filter-out $(CORE_SCRIPTS) $(SAMPLES),$(wildcard tests/building/*/test_*.sh)) \
     'tests/stress/test_sim.sh build/release/sim' $(SEEDED:%=build/release/%) $(call REPLAY,debug)
 REST_SANITIZED := $(call CLI,debug,$(SELF_BUILT)) \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS) $(SEEDED), \

@@ -172,10 +172,10 @@ run() {
         newest-valkey) with_newest valkey-server 9.1.0 ;;
         kvrocks | twemproxy | haproxy)
             report "$(sh tools/run.sh -s "$part" "$logs" \
-                "tests/cli/services.sh build/debug/dlock $part")"
+                "tests/cli/connection/services.sh build/debug/dlock $part")"
             ;;
         alternatives | two_hiredis)
-            report "$(sh tools/run.sh -s "$part" "$logs" "tests/building/$part.sh")"
+            report "$(sh tools/run.sh -s "$part" "$logs" tests/building/*/"$part.sh")"
             ;;
         lua54) port 'Lua 5.4' lua54.sh "$PORTABLE" ;;
         macos) port 'macOS, compiled only' zig.sh macos ;;

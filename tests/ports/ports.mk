@@ -33,7 +33,7 @@ $(LINKED_TLS:%=build/lua54/%): build/debug/$(TLS_LIBRARY)
 
 # matrix.sh runs programs without arguments.
 build/debug/test_command_scriptless build/debug/test_command_urls: \
-    build/debug/%: tests/cli/%.sh build/debug/dlock
+    build/debug/%: tests/cli/connection/%.sh build/debug/dlock
 	@printf '#!/bin/sh\nexec sh %s %s\n' $^ >$@; chmod +x $@
 
 build/matrix/ready: tools/matrix.sh | deps

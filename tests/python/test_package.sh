@@ -6,8 +6,8 @@
 . "$(dirname "$0")/../stress/any.sh"
 # shellcheck source=tests/python/package.sh
 . tests/python/package.sh
-# shellcheck source=tests/building/pages.sh
-. tests/building/pages.sh
+# shellcheck source=tests/harness/shell/pages.sh
+. tests/harness/shell/pages.sh
 export CFLAGS='-O0 -g0'
 version=$(sed -n '1s/.* - v\([0-9.]*\) - .*/\1/p' dlock.h)
 

@@ -5,8 +5,8 @@
 #     sh tests/stress/test_any_sweep.sh build/debug/any
 # shellcheck source=tests/stress/any.sh
 . "$(dirname "$0")/any.sh"
-# shellcheck source=tests/building/pages.sh
-. tests/building/pages.sh
+# shellcheck source=tests/harness/shell/pages.sh
+. tests/harness/shell/pages.sh
 
 lock="/usr/bin/python3 -S tests/stress/any_locks.py"
 script=evalsha-$(printf %s "return redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])" |

@@ -3,7 +3,7 @@
 #
 #     sh tests/stress/test_any_usage.sh build/debug/any
 . "$(dirname "$0")/any.sh"
-. tests/building/pages.sh
+. tests/harness/shell/pages.sh
 
 # refuses TEXT WORKER OPTION...
 refuses() {

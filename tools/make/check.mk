@@ -49,7 +49,7 @@ CHECK_COMPUTING := \
     --computing sim \
     $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
     'plain: build/release/sim --seeds 500 --plain' \
-    --computing '$(CHECK_REST)' tests/building/commands.sh $(CHECK_REST_COMPUTING) \
+    --computing '$(CHECK_REST)' tests/building/manual/commands.sh $(CHECK_REST_COMPUTING) \
     --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \
     --computing bench 'quick: $(BENCH_QUICK)' \
     --computing 'fuzz FUZZ_SECONDS=10' \
@@ -66,7 +66,7 @@ $(call TARGET,check,build/matrix/ready build/release/mutex \
     $(call UNNAMED,debug) $(call UNNAMED,check-asan,no examples) $(TARGETS:%=build/check-fuzz/%) \
     $(call MATRIX_USES,$(QUICK_PARSING),$(QUICK_NEWEST),$(CHECK_PORTS)) $(NEEDS_rest) \
     $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint) ld.lld=lld)
-# What tests/building/commands.sh needs beyond the programs of the other suites.
+# What tests/building/manual/commands.sh needs beyond the programs of the other suites.
 $(call TARGET,check,build/debug/test_url build/debug/test_engine_many afl-fuzz=afl++ zip=zip)
 CHECK_BEGAN := $(shell date +%s)
 check: export POWER_OBJECTS = $(MUTEX_OBJECTS)

@@ -23,15 +23,16 @@ known() {
         suite=${file##*/test_}
         echo "${suite%.c}"
     done
-    for file in "$here"/tests/cli/test_command*.sh; do
+    for file in "$here"/tests/cli/*/test_*.sh; do
         suite=${file##*/test_}
         echo "${suite%.sh}"
-    done
+    done | LC_ALL=C sort
 }
 
 # file_of SUITE: the file in tests/ that is named after it. Fails if there is none.
 file_of() {
-    for file in "$here"/tests/*/"test_$1".* "$here"/tests/*/*/"test_$1".c; do
+    for file in "$here"/tests/*/"test_$1".* "$here"/tests/*/*/"test_$1".c \
+        "$here"/tests/*/*/"test_$1".sh; do
         [ ! -f "$file" ] || { echo "${file#"$here"/}" && return; }
     done
     return 1
@@ -58,14 +59,20 @@ is_steady() {
     [ -f "$1" ] || [ -f "$2" ]
 }
 
-is_command() { [ -f "$here/tests/cli/test_$1.sh" ]; }
+# has_script FOLDER SUITE: succeeds if one of the subjects in that folder of tests/ has the script.
+has_script() {
+    set -- "$here/tests/$1"/*/"test_$2.sh"
+    [ -f "$1" ]
+}
+
+is_command() { has_script cli "$1"; }
 
 # is_quick SUITE: succeeds if --quick may run it. The command's suite here waits for nothing.
 is_quick() { is_steady "$1" || [ "$1" = command_slips ]; }
 
 # is_script SUITE: succeeds if the suite compiles or reads the header while it runs, or tests the
 # command. It cannot use the shared build.
-is_script() { [ "$1" = kqueue ] || [ -f "$here/tests/building/test_$1.sh" ] || is_command "$1"; }
+is_script() { [ "$1" = kqueue ] || has_script building "$1" || is_command "$1"; }
 
 # tests_of SUITE: the file with its main(), if DLOCK_TEST can choose among its tests.
 tests_of() {
@@ -74,7 +81,7 @@ tests_of() {
     command_flock) return 1 ;;
     esac
     for file in "$here"/tests/*/"test_$1".c "$here"/tests/*/*/"test_$1".c \
-        "$here"/tests/*/"test_$1".cc "$here/tests/cli/test_$1.sh"; do
+        "$here"/tests/*/"test_$1".cc "$here"/tests/cli/*/"test_$1".sh; do
         [ ! -f "$file" ] || { echo "${file#"$here"/}" && return; }
     done
     return 1

@@ -1,5 +1,5 @@
 /* Stands in for a hiredis whose reader has another layout. Include it before the library.
- * tests/building/two_hiredis.sh uses real versions. */
+ * tests/building/installing/two_hiredis.sh uses real versions. */
 #pragma once
 #include "tests/harness/support.h"
 

@@ -1,0 +1,109 @@
+#!/bin/sh
+# The samples of docs/containers.md, without a container engine: the Dockerfile's step builds the
+# command, and each container's command line runs as process 1 of a PID namespace.
+
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/shell/checks.sh
+start_server
+image=$work/image
+export work DLOCK_URL="unix://$socket"
+
+# --- the image
+
+mkdir "$image"
+ln -s "$PWD" "$work/dlock"
+sed -n 's, /usr/local/bin/$, image,; s,/out,'"$work"'/root,; s/^RUN make/make/p
+    s/^COPY --from=build/cp/p' docs/containers.md >"$work/steps"
+run 300 env -C "$work" MAKEFLAGS= CFLAGS='-O0 -g0' sh -e steps
+check 'the Dockerfile builds and copies the command' [ -x "$image/dlock" ]
+[ "$failed" -eq 0 ] || exit 1
+
+# The job runs until its pod's file "exit" has a status. It only notes a TERM.
+cat >"$image/worker" <<'END'
+#!/bin/sh
+trap 'echo TERM >>"$POD/signals"' TERM
+echo "$DLOCK_KEY" >"$POD/key"
+while [ -d "$POD" ] && [ ! -s "$POD/exit" ]; do sleep 0.1; done
+exit "$(cat "$POD/exit")"
+END
+cp "$image/worker" "$image/backup"
+# Midnight must not change the job's id during the test.
+printf '#!/bin/sh\nexec %s -d @0 "$@"\n' "$(command -v date)" >"$image/date"
+chmod +x "$image"/*
+
+# --- pods
+
+engine='unshare --pid --kill-child --mount-proc'
+[ "$(id -u)" = 0 ] || engine="$engine --map-root-user"
+if ! $engine true 2>"$out"; then
+    echo "# skipped: dlock as process 1, because this host allows no PID namespace: $(cat "$out")"
+    engine='setsid --fork --wait'
+fi
+
+# pod NAME SAMPLE: starts the sample's container.
+pod() {
+    mkdir "$work/$1"
+    line=$(/usr/bin/python3 tests/building/manual/container.py "$2") || exit 1
+    POD=$work/$1 PATH=$image:$PATH $engine sh -c "exec $line" </dev/null >>"$out" 2>&1 &
+    echo $! >"$work/$1/engine"
+    children="$children $!"
+}
+
+# signal NAME SIGNAL: as an engine sends it, only to the first process.
+signal() {
+    first=$(grep -lsx "PPid:.$(cat "$work/$1/engine")" /proc/[0-9]*/status | tr -cd 0-9)
+    kill -s "$2" "$first"
+}
+
+# exits NAME STATUS
+exits() {
+    pid=$(cat "$work/$1/engine")
+    until_true 60 has_exited "$pid" || return
+    wait "$pid"
+    is $? "$2"
+}
+
+# job_ends NAME STATUS: the container then exits with the same status.
+job_ends() { echo "$2" >"$work/$1/exit" && exits "$1" "$2"; }
+works() { until_true 60 [ -s "$work/$1/key" ] && key=$(cat "$work/$1/key"); }
+gets_term() { until_true 60 [ -s "$work/$1/signals" ]; }
+has_waiter() { is "$(redis zcard "{$key}:queue")" 1; }
+waits() { until_true 60 has_waiter && [ ! -e "$work/$1/key" ]; }
+
+# --- the samples
+
+for sample in Dockerfile CronJob Deployment; do
+    pod "$sample" "$sample"
+    check "$sample: the job runs" works "$sample"
+    pod "$sample-2" "$sample"
+    check "$sample: a second container waits" waits "$sample-2"
+    signal "$sample-2" TERM
+    check "$sample: TERM ends the wait with 143" exits "$sample-2" 143
+
+    signal "$sample" TERM
+    check "$sample: TERM reaches the job" gets_term "$sample"
+    check "$sample: the lock is held during the shutdown" is "$(redis exists "$key")" 1
+    check "$sample: the container ends with the job" job_ends "$sample" 143
+    check "$sample: the lock is released" is "$(redis exists "$key")" 0
+done
+
+pod failing CronJob
+check 'CronJob: an interrupted job runs again' works failing
+pod second CronJob
+check 'CronJob: a failure is the status of the pod' job_ends failing 3
+check 'CronJob: another pod takes over' eval 'works second && job_ends second 0'
+pod late CronJob
+check 'CronJob: a later pod succeeds without the job' exits late 0
+
+pod leader Deployment
+works leader
+pod standby Deployment
+waits standby
+"$image/dlock" break "$key" >>"$out"
+check 'Deployment: a lost lock ends the job' gets_term leader
+echo 0 >"$work/leader/exit"
+check 'Deployment: the status is then 75' exits leader 75
+check 'Deployment: the waiter takes over' eval 'works standby && job_ends standby 0'
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

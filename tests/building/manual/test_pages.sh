@@ -1,0 +1,237 @@
+#!/bin/sh
+# Checks the text of all pages: links, samples, and the facts that stand in two places.
+# It builds nothing, so it is quick to run after each change to a page.
+# shellcheck disable=SC2016 # backticks of Markdown
+
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/shell/checks.sh
+. tests/harness/shell/pages.sh
+
+# none WHAT FINDINGS
+none() { verdict "${#2}" "$1" "$2"; }
+
+# same_set WHAT ONE OTHER: two texts are not empty, and have the same lines in any order.
+same_set() {
+    echo "${2:-the first list is empty}" | sort -u >"$work/one"
+    none "$1" "$(echo "$3" | sort -u | diff "$work/one" -)"
+}
+
+# --- links
+
+prose() { sed '/^```/,/^```/d' "$1"; }
+links() { prose "$1" | grep -o ']([^)]*)' | sed 's/^](//; s/)$//'; }
+anchors() {
+    prose "$1" | sed -n 's/^##* //p' | tr '[:upper:]' '[:lower:]' | sed 's/[^a-z0-9 _-]//g; s/ /-/g'
+}
+
+resolves() { # PAGE LINK
+    case $2 in
+    http://* | https://*) true ;; # tests use no network
+    \#*) anchors "$1" | grep -qxF -- "${2#\#}" ;;
+    *\#*) anchors "$(dirname "$1")/${2%%#*}" | grep -qxF -- "${2#*#}" ;;
+    *) [ -e "$(dirname "$1")/$2" ] ;;
+    esac
+}
+
+broken_links() {
+    links "$1" | sort -u | while read -r link; do
+        resolves "$1" "$link" || echo "($link)"
+    done
+}
+
+for page in $pages; do
+    none "the links of $page resolve" "$(broken_links "$page")"
+    [ "$page" = README.md ] ||
+        check "README.md has a row for $page" grep -q "^| \[[^]]*\]($page) |" README.md
+
+    case $page in
+    docs/contributing/*)
+        check "CONTRIBUTING.md leads to $page" grep -qF "($page)" CONTRIBUTING.md
+        ;;
+    README.md | docs/*)
+        none "$page sends no user into src/" "$(links "$page" | grep -E '^(\.\./)?src\>')"
+        ;;
+    esac
+done
+
+# --- samples
+
+# languages PAGE: prints the language of each block of code. GitHub's own parser finds the blocks.
+languages() {
+    case $1 in
+    *.1) sed -nE 's/^\.(nf|EX)$/plain/p' "$1" ;;
+    *)
+        cmark-gfm --unsafe --github-pre-lang "$1" | grep -o '<pre\>[^>]*' |
+            sed 's/^<pre lang="\([^"]*\).*/\1/; s/^<pre.*/plain/'
+        ;;
+    esac
+}
+
+printf '%b\n\n' '    indented' '```c\n```' '\ttab' '~~~sh\n~~~' '- item' '      in a list' \
+    '>     quoted' '<pre>HTML</pre>' '- item\n    that continues' >"$work/forms.md"
+check 'a block is found in each form' \
+    is "$(languages "$work/forms.md" | xargs)" 'plain c plain sh plain plain plain'
+
+# Adds up lines of the form PAGE LANGUAGE COUNT.
+totals() { awk '{ sum[$1 " " $2] += $3 } END { for (kind in sum) print kind, sum[kind] }'; }
+
+for page in $pages $(find src cli -name '*.md' -o -name '*.1'); do
+    languages "$page" | sed "s|.*|$page & 1|"
+done >"$work/found"
+
+list=tests/building/manual/samples.txt
+grep '^[^#]' $list >"$work/listed"
+same_set "$list lists each block of code" "$(totals <"$work/found")" "$(totals <"$work/listed")"
+
+while read -r page language _ scripts; do
+    [ "$scripts" != - ] || continue
+    for script in ${scripts:-no-script}; do
+        check "$script reads the $language of $page" grep -qF -e "$page" -e '$pages' "tests/$script"
+    done
+done <"$work/listed"
+
+# quotes PAGE START TEXT: the text contains the page's block.
+quotes() {
+    case $3 in
+    *"$(block "$1" "$2")"*) true ;;
+    *) false ;;
+    esac
+}
+check 'the sample dialogue is part of a seed' quotes docs/contributing/fuzzing.md extend \
+    "$(grep -v '^=' fuzz/corpus/wire/conduct-replica)"
+check 'the sample mutant exists' quotes docs/contributing/testing.md default-expiry-shorter \
+    "$(sed '/^[a-z]/s/:.*//' tests/mutants/public.txt)"
+
+# --- the README's figures
+
+# table TEXT: the rows of the first table after that text in docs/performance.md, without markup.
+table() {
+    sed -n "/$1/,\$p" docs/performance.md | tr -d '*' |
+        sed '1,/^| ---/d; /^$/,$d; s/^| //; s/ |$//; s/ | /|/g'
+}
+cell() { grep "^$1" | cut -d '|' -f "$2"; } # ROW COLUMN
+rounded() { awk '{ printf "%.0f", $1 }'; }
+
+tr '\n' ' ' <README.md >"$work/readme"
+claims() { # WHAT TEXT
+    grep -qF -- "$2" "$work/readme"
+    verdict $? "README.md has the measured $1" "expected: $2"
+}
+
+alone() { table '^## Without contention' | cell "$@"; }
+claims 'cost without contention' \
+    "| $(alone 'dlock|' 2) us, $(alone 'dlock|' 4 | sed 's/^0$/no/') allocation |"
+claims 'baseline' "| $(alone baseline 2) us for \`SET NX PX\`"
+
+libraries() { table 'at a round trip of 1 ms:'; }
+ours() { libraries | cell 'dlock|' "$1" | rounded; }
+rival() { libraries | grep -v '^dlock' | sort -t '|' -k 3rn | sed 1q | cell '' "$1" | rounded; }
+claims 'hand-offs' "1 ms | $(ours 3) a second | $(rival 3) a second for the best"
+claims 'waits' "| $(ours 4) ms | $(rival 4) ms for that library"
+
+server_ratio() { table '^## What the server pays' | cell "$1" 4; }
+claims 'server time for one caller' "needs $(server_ratio 'one caller') times as much"
+claims 'server time in a pipeline' "[$(server_ratio '100 keys') times in a pipeline]"
+
+as_one_line() { tr -s '\n ' ' ' <"$1"; }
+header_size=$(as_one_line docs/performance.md | grep -o 'has about [0-9,]* lines ([0-9.]* MB)')
+claims 'size of the header' "The header ${header_size:-has a size}"
+error=$(($(wc -l <dlock.h) - $(echo "${header_size%%(*}" | tr -cd 0-9) + 0))
+check "docs/performance.md has the header's lines" [ "${error#-}" -lt 500 ]
+same_set "docs/performance.md has the header's bytes" "${header_size#*(}" \
+    "$(wc -c <dlock.h | awk '{ printf "%.1f MB)", $1 / 1e6 }')"
+
+# --- the header's rules and the pages
+
+during_a_call() { # FILE: the functions that it allows during another call
+    as_one_line "$1" | grep -o "Even during another thread's call[^.]*" | grep -o 'dlock_[a-z_]*'
+}
+same_set 'the header and docs/threads.md allow the same calls during another call' \
+    "$(during_a_call src/details.h)" "$(during_a_call docs/threads.md)"
+
+# Prints each page that a section ends with, and the functions, options and macros of that section.
+names_of_sections() {
+    awk '/^[A-Z][A-Z]/ { text = "" }
+        { text = text " " $0 }
+        match($0, /docs\/[a-z-]+\.md/) {
+            page = substr($0, RSTART, RLENGTH)
+            for (i = split(text, words, /[^A-Za-z_]+/); i > 0; i--) {
+                if (words[i] ~ /_/) print page, words[i]
+            }
+        }' src/details.h | sort -u
+}
+none "the pages have each name of the header's rules" "$(
+    names_of_sections | while read -r page name; do
+        grep -qw -- "$name" "$page" || echo "$page lacks $name"
+    done
+)"
+
+# --- the command's tables and its man page
+
+# Both print one line for each entry: its names, a tab, and its text.
+man_entries() { # SECTION
+    sed -n "/^\\.SH $1\$/,/^\\.SH/p" cli/share/dlock.1 | sed 's/\\f[BIRP]//g; s/\\-/-/g' | awk '
+        /^\.TP/ { getline; sub(/^\.[A-Z]+ /, ""); printf "\n%s\t", $0; next }
+        { printf "%s ", $0 }
+        END { print "" }' | sed 1d
+}
+page_entries() { # HEADING of the first column
+    sed -n "/^| $1 |/,/^\$/p" docs/command.md | sed -n 's/^| \(`.*`\) | \(.*\) |$/\1\t\2/p'
+}
+
+tab=$(printf '\t')
+without_markup() {
+    while IFS=$tab read -r names text; do
+        echo "$(printf '%s' "$names" | tr -d '`",;\\ ')$tab$text"
+    done
+}
+
+# Prints each number of the page's table that the man page's entry of the same name lacks.
+other_numbers() {
+    awk -F '\t' '
+        { gsub(/[^0-9]+/, " ", $2) }
+        NR == FNR { known[$1] = " " $2 " "; next }
+        {
+            for (i = split($2, numbers, " "); i > 0; i--) {
+                if (!index(known[$1], " " numbers[i] " ")) print $1 ": " numbers[i]
+            }
+        }' "$work/man" "$work/page"
+}
+
+compare() { # SECTION HEADING
+    man_entries "$1" | without_markup >"$work/man"
+    page_entries "$2" | without_markup >"$work/page"
+
+    same_set "docs/command.md has the entries of the man page's $1" \
+        "$(cut -f 1 "$work/man")" "$(cut -f 1 "$work/page")"
+    none "docs/command.md has the numbers of the man page's $1" "$(other_numbers)"
+}
+compare OPTIONS option
+compare ENVIRONMENT '`dlock` reads'
+compare DESCRIPTION 'your command gets'
+compare 'EXIT STATUS' status
+
+outage() { # FILE: the share of the lease, and the seconds, that a job survives
+    as_one_line "$1" | grep -oE 'outage of [a-z ]*[0-9]+ ?%|the defaults, that is [0-9]+' |
+        grep -oE '[0-9]+'
+}
+same_set 'the man page and docs/renewal.md let a job survive the same outage' \
+    "$(outage cli/share/dlock.1)" "$(outage docs/renewal.md)"
+
+# --- the man page and the code
+
+same_set 'the man page has the exit statuses of the code' \
+    "$(sed -n 's/^ *STATUS_[A-Z_]* = \([1-9][0-9]*\).*/\1/p' cli/base/command.h)" \
+    "$(man_entries 'EXIT STATUS' | cut -f 1 | grep -oE '[0-9]+')"
+same_set 'the man page has the variables of the code' \
+    "$(grep -rhoE --include='*.c' '"(DLOCK|REDIS)_[A-Z_]+"' cli | tr -d '"')" \
+    "$({ man_entries DESCRIPTION && man_entries ENVIRONMENT; } | cut -f 1 | grep -oE '[A-Z_]+')"
+
+# An option's later names are aliases. --no-fork is known only so that dlock can refuse it.
+same_set 'the man page has the options of the code' \
+    "$(awk -F '[ ",}]+' '/_argument, NULL, / && !seen[$6]++ { print "--" $3 }' \
+        cli/options/arguments.c | grep -vx -- --no-fork)" \
+    "$(man_entries OPTIONS | cut -f 1 | grep -oE -- '--[a-z-]+')"
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

@@ -1,0 +1,92 @@
+#!/bin/sh
+# fuzz/ossfuzz.sh builds a target that has neither seeds nor a dictionary, and that build notices
+# each kind of overflow into the next member of a struct. `make fuzz` prefers a user's own hiredis.
+
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/shell/checks.sh
+mkdir "$work/fuzz" && cp fuzz/ossfuzz.sh fuzz/bounds.h fuzz/input.h "$work/fuzz" || exit 1
+cat >"$work/fuzz/bare.c" <<'END'
+#include "fuzz/bounds.h"
+
+struct pair {
+    char first[8];
+    char second[64];
+};
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    static const struct fuzz_member members[] = {FUZZ_STRING(struct pair, first), {0}};
+    struct pair watched = {"", ""};
+    struct pair other = {"", ""};
+    char *volatile pointer = watched.first;
+    fuzz_watch(&watched, 1, sizeof watched, members);
+    switch (size > 0 ? data[0] : 0) {
+    case 'a':
+        memcpy(other.first, data, size);
+        break;
+    case 'b':
+        snprintf(other.first + 1, size - 1, "%d", 1);
+        break;
+    case 'c':
+        memcpy(pointer + 1, data, size - 1);
+        pointer[7] = 0;
+        break;
+    default:
+        for (size_t i = 1; i < size; i++) {
+            pointer[i - 1] = 'x';
+        }
+    }
+    fuzz_unwatch(&watched, sizeof watched);
+    return 0;
+}
+END
+
+run 120 env CC=clang CXX=clang++ CFLAGS='-O1 -fsanitize=fuzzer-no-link' CXXFLAGS= \
+    LIB_FUZZING_ENGINE=-fsanitize=fuzzer OUT="$work/built" "$work/fuzz/ossfuzz.sh"
+check 'ossfuzz.sh needs no dictionary and no seeds' is "$status $(ls "$work/built")" '0 bare'
+
+try() { # INPUT
+    printf %s "$1" >"$work/input"
+    run 60 env UBSAN_OPTIONS=symbolize=0 "$work/built/bare" "$work/input"
+}
+for way in 'a memcpy to an array' 'b snprintf into an array' 'c memcpy through a pointer' \
+    'd a loop through a pointer'; do
+    try "${way%% *}1234567"
+    check "${way#? }: a full buffer passes" is "$status" 0
+    try "${way%% *}12345678"
+    check "${way#? }: one more byte is noticed" says 'not so:'
+done
+
+# --- a user's own hiredis, whose header and function have the same names as the system's
+
+mkdir "$work/copy" "$work/mine"
+tar -c --exclude=./build --exclude=./.git --exclude=./fuzz/corpus . | tar -x -C "$work/copy"
+echo 'void *redisReaderCreate(void);' >"$work/mine/hiredis.h"
+cat >"$work/copy/fuzz/mine.c" <<'END'
+#include <hiredis.h>
+
+int LLVMFuzzerTestOneInput(const char *data, unsigned long size)
+{
+    static void *reader;
+    reader = reader ? reader : redisReaderCreate();
+    return 0;
+}
+END
+
+# fuzz_mine BODY: builds the user's library with this function, and fuzzes it.
+fuzz_mine() {
+    echo "void *redisReaderCreate(void) { $1; }" | clang -x c -c -o "$work/mine/reader.o" -
+    ar rcs "$work/mine/libmine.a" "$work/mine/reader.o"
+    run 120 env MAKEFLAGS= ASAN_OPTIONS=symbolize=0 make -C "$work/copy" fuzz FUZZ_TARGETS=mine \
+        FUZZ_FLAGS=-runs=1 CPPFLAGS="-I $work/mine" LDLIBS="-L$work/mine -lmine" \
+        HIREDIS_CFLAGS="-I$work/system"
+}
+mkdir "$work/system" && echo '#warning the wrong header' >"$work/system/hiredis.h"
+cat "$work/mine/hiredis.h" >>"$work/system/hiredis.h"
+fuzz_mine 'return 0'
+check "make fuzz: the user's headers come first" eval "is $status 0 && ! says 'the wrong header'"
+fuzz_mine '__builtin_trap()'
+check "make fuzz: the user's library comes first, in its latest build" says 'mine: found a bug'
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]

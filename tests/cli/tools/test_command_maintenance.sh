@@ -1,0 +1,248 @@
+#!/bin/sh
+# Runs the steps of docs/operations.md and docs/maintenance.md, word for word, on real servers.
+#
+#     sh tests/cli/tools/test_command_maintenance.sh build/debug/dlock
+#
+# It mostly waits, so the four set-ups are upgraded at the same time.
+# shellcheck disable=SC2016,SC2034,SC2154,SC2317 # strings, variables and functions for eval
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/cli/tools/test_command_maintenance.sh PROGRAM}")
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/command/command.sh
+. tests/harness/command/restarts.sh
+
+key=orders:1
+plain='save ""
+repl-diskless-sync no'
+set_up() { SERVER=$1 sh -c "$(documented 'Server settings')" >"$work/set-up.${1##*:}" 2>&1; }
+has_written() { until_true 60 replies "$1" aof_rewrite_in_progress:0 info persistence; }
+is_synced() { until_true 60 replies "$1" master_link_status:up info replication; }
+is_busy() { "$dlock" -u "$1" --keep 1 -w 30 -E 3 --lease 5 "$key" true; is $? 3; }
+
+# ------------------------------------------------------------------------------ the four set-ups
+
+# Each function starts its servers, and sets DLOCK_URL and the variables that the page uses.
+one_server() {
+    serve "$plain" && set_up "$url" && SERVER=$url DLOCK_URL=$url
+}
+
+sentinel() {
+    limits=$(sed -n 's/^    \(min-replicas-\|repl-\)/\1/p' docs/operations.md)
+    NAME=main REPLICAS='' SENTINELS=''
+    serve "$limits" && set_up "$url" && MASTER=$url old_master=$url || return
+    for _ in 1 2; do
+        serve "$limits
+replicaof 127.0.0.1 ${MASTER##*:}" && set_up "$url" && is_synced "$url" || return
+        REPLICAS="$REPLICAS $url"
+    done
+    for _ in 1 2 3; do
+        serve "sentinel monitor $NAME 127.0.0.1 ${MASTER##*:} 2" --sentinel || return
+        SENTINELS="${SENTINELS:+$SENTINELS }$url"
+    done
+    for url in $SENTINELS; do
+        until_true 60 replies "$url" slaves=2,sentinels=3 info sentinel || return
+    done
+    DLOCK_URL=redis+sentinel://$(echo "$SENTINELS" | sed 's|redis://||g; s/ /,/g')/$NAME
+    "$dlock" doctor >"$work/sentinel.doctor"
+    ask "$MASTER" config set repl-diskless-sync-delay 5 >/dev/null
+    "$dlock" doctor >"$work/sentinel.delayed"
+    ask "$MASTER" config set repl-diskless-sync-delay 0 >/dev/null
+}
+
+cluster() {
+    nodes=
+    for _ in 1 2 3 4 5 6; do
+        serve "$plain
+cluster-enabled yes" && set_up "$url" || return
+        nodes="$nodes ${url#redis://}"
+    done
+    # shellcheck disable=SC2086 # words
+    redis-cli --cluster create $nodes --cluster-replicas 1 --cluster-yes >/dev/null || return
+    for node in $nodes; do
+        until_true 60 eval 'is "$(ask "$node" cluster nodes | grep -c slave)" 3' &&
+            until_true 60 replies "$node" cluster_state:ok cluster info || return
+    done
+    pairs=
+    for node in $nodes; do
+        master=$(ask "$node" info replication | sed -n 's/^master_port:\([0-9]*\).*/\1/p')
+        [ -z "$master" ] || { is_synced "$node" && pairs="$pairs $master:${node##*:}"; } || return
+    done
+    DLOCK_URL=redis+cluster://$(echo "${nodes# }" | tr ' ' ,)
+}
+
+# These servers forget everything when they restart. No lease may be longer than ABSTAIN_S; this one
+# survives a stall of 6 s.
+quorum() {
+    ABSTAIN_S=10 SERVERS=''
+    lease=$ABSTAIN_S
+    for _ in 1 2 3; do
+        serve "$plain" && SERVERS="$SERVERS $url" || return
+    done
+    DLOCK_URL="${SERVERS# }?abstain_ms=${ABSTAIN_S}000"
+    sleep $((ABSTAIN_S + 1))
+}
+
+# steps HEADING: the page's loops have no limit, so they end when this script has ended.
+steps() (
+    sleep() { { [ -d "$work" ] && env sleep "$1"; } || exit; }
+    eval "$(documented Maintenance)"
+    for pair in ${pairs:-once}; do
+        [ "$pair" = once ] ||
+            MASTER=redis://127.0.0.1:${pair%:*} REPLICA=redis://127.0.0.1:${pair#*:}
+        eval "$(documented "$1")"
+    done
+)
+
+# upgrade SET-UP HEADING: runs in the background, and leaves a file for each thing that went well.
+upgrade() {
+    name=$1 lease=300 out=$work/$1.out
+    "$name" || return
+    client "$name.holder" --lease "$lease" --grace 0.1 -w 600
+    holds "$name.holder" || return
+    client "$name.rival" --lease "$lease" -w 600
+    restart() {
+        halt "$1" && boot "$1" && echo "$1" >>"$work/$name.restarted"
+        # After its resync, the old master is to take seconds for its new AOF, and ignore TERM.
+        [ "$name $(wc -l <"$work/$name.restarted")" != 'sentinel 5' ] ||
+            ask "$old_master" config set rdb-key-save-delay 700000
+        "$dlock" -n --lease 5 "$key" touch "$work/$name.stolen"
+    }
+    steps "$2"
+    is_busy "$DLOCK_URL" && [ ! -e "$work/client.$name.rival" ] && [ ! -e "$work/$name.stolen" ] &&
+        : >"$work/$name.excluded"
+    leaves "$name.holder" && : >"$work/$name.kept"
+    holds "$name.rival" && leaves "$name.rival" &&
+        [ "$(fence_of "$name.rival")" -gt "$(fence_of "$name.holder")" ] && : >"$work/$name.handed"
+}
+
+for set_up in 'one_server:One server' 'sentinel:A Sentinel set-up' 'cluster:A cluster' \
+    'quorum:A quorum'; do
+    upgrade "${set_up%:*}" "${set_up#*:}" >"$work/${set_up%:*}.log" 2>&1 &
+    echo $! >"$work/${set_up%:*}.pid"
+    children="$children $!"
+done
+
+# --------------------------------------------------------------------------- settings that last
+
+doctor() { run 60 "$dlock" doctor -u "$url" "$@"; }
+keeps_lock() { run 60 "$dlock" -u "$1" --keep 3000 "$key" true && is "$status" 0; }
+setting() { ask "$url" config get "$1" | tail -n 1; }
+
+serve "$plain
+maxmemory-policy volatile-lru"
+doctor
+check 'a configuration file: the advice lasts' \
+    is "$(grep -c '^warning .*: set .* with CONFIG SET, then run CONFIG REWRITE$' "$out")" 3
+check 'no change: doctor says so' finds ok 'restart  *no setting or user has'
+ask "$url" config set appendonly yes >/dev/null
+doctor
+check 'CONFIG SET alone: doctor warns' \
+    eval 'finds warning persistence && finds warning "restart .*: run CONFIG"'
+ask "$url" config set appendonly no >/dev/null
+
+check 'a lock is held before the settings are changed' keeps_lock "$url"
+set_up "$url"
+# shellcheck disable=SC2046 # words
+(set -f && ask "$url" $(documented_user '+info' '+config|get') >/dev/null)
+ask "$url" config rewrite >/dev/null
+doctor
+check 'the documented settings: doctor does not warn' \
+    eval 'finds ok persistence && finds ok restart && ! finds warning restart'
+has_written "$url"
+restart "$url" KILL
+check 'the documented settings: a second client does not get the lock after a crash' \
+    is_busy "redis://locker:password@${url#redis://}"
+check 'the documented settings: they last' is \
+    "$(setting maxmemory-policy) $(setting appendonly) $(setting tcp-keepalive)" 'noeviction yes 10'
+
+ask "$url" acl setuser locker '-config|get' >/dev/null
+doctor
+check 'a user that is not saved: doctor warns' finds warning 'restart .*SETUSER .*: run CONFIG'
+ask "$url" acl log reset >/dev/null
+doctor -u "redis://locker:password@${url#redis://}" orders:
+check 'without CONFIG GET: doctor warns too' finds warning 'restart .*ACL SETUSER'
+check 'doctor tries no command that changes or saves settings or users' eval \
+    '! ask "$url" info commandstats | grep -E "config.(set|rewrite)|acl.save" &&
+        ! replies "$url" "^acl\|^info" acl log'
+ask "$url" config resetstat >/dev/null
+doctor
+check 'the counts were reset: doctor does not claim to know' finds ok 'restart  *unknown'
+halt "$url"
+
+: >"$work/users"
+serve "$plain
+aclfile $work/users"
+ask "$url" acl setuser guest on >/dev/null
+ask "$url" config rewrite >/dev/null
+doctor
+check 'an aclfile: CONFIG REWRITE is not enough' finds warning 'restart .*: run ACL'
+ask "$url" acl save >/dev/null
+doctor
+check 'an aclfile: ACL SAVE is' finds ok restart
+halt "$url"
+
+# Permissions would not stop root, so a directory takes the file's place.
+serve "$plain"
+rm "$(home_of "$url")/conf" && mkdir "$(home_of "$url")/conf"
+set_up "$url"
+doctor
+check 'CONFIG REWRITE fails: doctor says so' finds warning 'restart .*CONFIG REWRITE has'
+halt "$url" KILL
+
+serve ''
+doctor
+check 'no configuration file: the advice names the arguments' \
+    finds warning "persistence .*CONFIG SET, then in the server's"
+keeps_lock "$url"
+set_up "$url"
+doctor
+check 'no configuration file: doctor warns' \
+    eval 'is "$status" 1 && finds warning persistence && says "there is no configuration file"'
+has_written "$url"
+echo '--appendonly yes' >"$(home_of "$url")/arguments"
+restart "$url"
+check 'no configuration file: the lock lasts with the argument' is_busy "$url"
+ask "$url" config set slowlog-max-len 5 >/dev/null
+doctor
+check 'appendonly was on from the start: doctor trusts it' finds ok persistence
+ask "$url" config set tcp-keepalive 10 >/dev/null
+ask "$url" acl setuser guest on >/dev/null
+doctor
+# On a loaded machine the warning that a lock is slow is correct.
+slow=$(grep -c '^warning  *lock  *acquired and released' "$out")
+check 'other unsaved changes: a warning that does not raise the status' \
+    eval 'finds warning restart && is "$status" "$slow"'
+halt "$url"
+
+serve 'save 3600 1'
+keeps_lock "$url"
+halt "$url"
+echo 'appendonly yes' >>"$(home_of "$url")/conf"
+boot "$url"
+check 'the trap is real: appendonly only in the file empties a server' is "$(ask "$url" dbsize)" 0
+halt "$url"
+
+# ---------------------------------------------------------------------- the results of the upgrades
+
+for set_up in one_server:1 sentinel:6 cluster:6 quorum:3; do
+    name=${set_up%:*}
+    until_true 240 has_exited "$(cat "$work/$name.pid")"
+    children="$children $(for pid in "$work/client.$name".*.pid; do
+        has_exited "$(cat "$pid")" || cat "$pid"
+    done)"
+    tail "$work/$name.log" "$work/client.$name".*.out >"$out" 2>&1
+    check "$name: the steps restart each server" \
+        is "$(sort -u "$work/$name.restarted" | wc -l)" "${set_up#*:}"
+    check "$name: no rival gets the lock" [ -e "$work/$name.excluded" ]
+    check "$name: the holder keeps it" [ -e "$work/$name.kept" ]
+    check "$name: the waiter gets it afterwards, with a larger fence" [ -e "$work/$name.handed" ]
+done
+cat "$work/sentinel.doctor" >"$out"
+check 'the documented replica settings: a resync begins at once' \
+    eval 'finds ok "min replicas" && ! finds warning resync'
+cat "$work/sentinel.delayed" >"$out"
+check 'doctor warns of a delayed resync' finds warning 'resync .*repl-diskless-sync-delay 0'
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
