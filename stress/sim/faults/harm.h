@@ -18,7 +18,7 @@
 struct model_reply;
 struct model_switches;
 
-enum { LOGIN_MOST_US = 850000 }; /* the rest of the timeout is for the network */
+enum { LOGIN_MOST_US = 850000 }; /* with the round trip; less than the timeout */
 
 /* What is wrong with the answers that one client gets. */
 struct wrong_answers {

@@ -30,7 +30,9 @@ void slow_login_apply(struct world *world, struct socket *socket)
         return;
     }
 
-    int64_t until = socket->connects_at + pod->login_us;
+    /* The way there and back counts against the timeout too. */
+    int64_t trip_us = 4 * world->servers[socket->server].latency_us;
+    int64_t until = socket->connects_at + least(pod->login_us, LOGIN_MOST_US - trip_us);
     pipe_hold(&socket->up, until, world->now);
     tell(world, "client %d logs in until %lld ms", socket->client, (long long)(until / MS));
 

@@ -8,6 +8,7 @@
 
 #define ID "eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee"
 #define MASTER_ID "dddddddddddddddddddddddddddddddddddddddd"
+#define REPLICA_ID "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
 static void reply_as_stranger(struct world *world, struct socket *socket, const struct order *order)
 {
@@ -25,7 +26,9 @@ static void reply_as_stranger(struct world *world, struct socket *socket, const 
     switches->watched = true;
     switches->no_info = world->clients[socket->client].no_info;
     switches->read_only = socket->route.is_replica;
-    if (!socket->route.is_replica) {
+    if (socket->route.is_replica) {
+        switches->run_id = REPLICA_ID; /* a stranger that gets its address is another process */
+    } else {
         switches->cluster = world->cluster.stands ? &alone : NULL;
         switches->master = socket->server >= SENTINEL ? &master : NULL;
     }
