@@ -188,7 +188,9 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_sentinels_update(dlocki_node *node)
 {
     const dlocki_url *url = node->url;
     node->sentinels->is_outdated = false;
-    for (int i = 0; i < url->place_count && !node->factory->closing; i++) {
+
+    bool are_needed = !node->factory->closing || node->sentinels->searching;
+    for (int i = 0; i < url->place_count && are_needed; i++) {
         const dlocki_place *target = dlocki_place_mapped(url, &url->places[i]);
         const dlocki_host *name = dlocki_name_find(node->factory, target);
         if (dlocki_place_may_move(target) && name != NULL && name->last.count > 0) {

@@ -394,6 +394,29 @@ TEST(one_attempt_suffices_after_all_sentinels_were_replaced)
     }
 }
 
+TEST(a_close_releases_after_all_sentinels_were_replaced)
+{
+    sentinels_build(6, NO_NAME);
+    server_at(S3)->name = server_at(S4)->name = server_at(S5)->name = "all";
+    dlock_factory *factory = dns_join(ONE_NAME);
+    crowd_take(&the_crowd, 0, "k", ONCE);
+
+    carry_all(-1, MASTER, PROMOTED);
+    several_kill(MASTER);
+    for (int i = S3; i <= S5; i++) {
+        several_kill(i);
+        name_moves(i, i + 3);
+        sentinel_names(i + 3, PROMOTED, 2);
+    }
+    sentinel_names(S3 + 3, MASTER, 1);   /* the name's first sentinel has missed the failover */
+    world_sleep(&the_world, CHECK);
+
+    assert_string_not_equal(world_holder(on(PROMOTED), "k"), "");
+    the_world.judge = NULL;
+    world_close(&the_world, factory);
+    assert_string_equal(world_holder(on(PROMOTED), "k"), "");
+}
+
 /* The second name must not go without a sentinel. */
 TEST(names_may_have_more_sentinels_than_there_is_room_for)
 {
@@ -783,6 +806,38 @@ TEST(a_connection_is_not_given_up_before_a_master_is_found)
     several_answer(MASTER, EXTEND, "-READONLY You can't write against a read only replica.\r\n");
     crowd_run(&the_crowd, 2 * LEASE);
     assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
+TEST(a_release_uses_a_connection_that_works_again)
+{
+    sentinels_build(1, "all");
+    dns_join(ONE_NAME);
+    struct call *holder = holder_in(0, RENEWED);
+
+    several_kill(S3);
+    several_answer(MASTER, EXTEND, "-READONLY You can't write against a read only replica.\r\n");
+    crowd_run(&the_crowd, 2 * LEASE);
+
+    crowd_release(holder);
+    assert_succeeds(BOUND, holder);
+    pods_end();
+}
+
+TEST(a_release_waits_for_the_search_if_the_server_is_still_a_replica)
+{
+    sentinels_build(1, "all");
+    dns_join(ONE_NAME);
+    struct call *holder = holder_in(0, ONCE);
+
+    server_at(S3)->latency_ms = 50;
+    carry_all(-1, MASTER, PROMOTED);
+    world_switches(on(MASTER))->read_only = true;
+    sentinel_names(S3, PROMOTED, 2);
+    crowd_finish(&the_crowd, crowd_acquire(&the_crowd, 0, "other", ONCE));
+
+    crowd_release(holder);
+    assert_succeeds(BOUND, holder);
     pods_end();
 }
 
