@@ -424,8 +424,7 @@ static bool is_copy(struct run *run, const struct signal *signal)
 static void note_cut(struct run *run, int number)
 {
     if (signal_ends(number)) {
-        cut_short_note(&run->guard.orders.cut, number, run->holder.settings, run->command,
-                       run->terminal);
+        cut_short_note(&run->guard.orders.cut, number, run->holder.settings, run->command);
         guard_send_orders(&run->guard);
     }
 }

@@ -103,26 +103,10 @@ ends_6_s_after() { # SIGNAL
     rm "$work/wait"
     ends
 }
-ends_6_s_after HUP
-check 'a reload does not, even within a long grace period' eval 'not says interrupted && held'
-ends_6_s_after QUIT
-check 'QUIT counts for the whole grace period' eval 'says interrupted && free'
-
-cat >"$work/session" <<END
-echo \$\$ >"$work/leader"
-"$later" --keep 3000 --lease 600 --grace 300 hang-up sh -c 'trap "echo >$told" HUP; echo >"$ticks"
-    while [ -e "$work/wait" ]; do sleep 0.1; done; exit 0'
-exit
-END
-key=hang-up
-rm -f "$told" "$ticks"
-: >"$work/wait"
-start env --default-signal script -qc 'exec sh "$work/session"' /dev/null
-until_true 20 ticking && kill -s KILL "$(cat "$work/leader")"
-until_true 20 [ -e "$told" ] && sleep 0.3 && passes 6
-rm "$work/wait"
-check 'so does the HUP of a terminal that has closed' until_true 20 free
-ends
+for signal in HUP QUIT; do
+    ends_6_s_after $signal
+    check "$signal counts for the whole grace period" eval 'says interrupted && free'
+done
 
 # outlives_dlock SIGNAL OPTION...: the job ends after the signal, and after dlock was killed.
 outlives_dlock() {
