@@ -13,7 +13,8 @@ work=$(mktemp -d) || exit 1
 trap 'rm -rf "$work"' EXIT
 command=$1
 shift
-different=0
+different=
+[ $# -gt 0 ] || exit 0
 
 # clang-format would read any other file as C++, and garble it.
 for file; do
@@ -40,11 +41,15 @@ done
 for file; do
     ! diff -u --label "$file" --label "$file, formatted" "$work/is/$file" "$work/should/$file" \
         >"$work/patch" || continue
-    different=1
+    different="$different $file"
     case $command in
     fix) patch --quiet --ignore-whitespace --no-backup-if-mismatch "$file" "$work/patch" ;;
     *) cat "$work/patch" ;;
     esac || exit 1
 done
 
-[ "$command" = fix ] || [ "$different" -eq 0 ]
+if [ "$command" != fix ] && [ -n "$different" ]; then
+    # `make format` would skip a file that is already committed.
+    echo "To format these files, run: sh $0 fix$different" >&2
+    exit 1
+fi

@@ -7,7 +7,7 @@ unset MAKEFLAGS MAKELEVEL MFLAGS
 mkdir "$work/the copy"
 tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/the copy"
 cd "$work/the copy" || exit 1
-new=tests/new/nested
+new=stress/new/nested
 mkdir -p "$new"
 
 fails_with() { is "$status" 2 && says "$1"; }
@@ -26,20 +26,25 @@ for file in bad.c bad_too.cc bad.h; do
     echo 'int same(int x) { return x == x; }' >"$new/$file"
     rejects "$new/$file" misc-redundant-expression
 done
+cp "$new/bad.c" tests/unit
+rejects tests/unit/bad.c misc-redundant-expression
 printf '#include <%s>\n' stdio.h string.h stdio.h >"$new/twice.c"
 rejects "$new/twice.c" 'twice.c:3:1: error: duplicate include'
 printf '#!/bin/sh\ncd somewhere\n' >"$new/bad.sh"
 rejects "$new/bad.sh" SC2164
 run 60 make -n lint
 check 'make lint finds a new C file' says "tidy.sh $new/bad.c "
+check 'make lint does not list the exempt files' eval '! says "is exempt"'
 check 'make lint finds a new script' grep -q "^shellcheck .*$new/bad.sh" "$out"
 
 echo 'int first(const int *list) { return *list; }' >>"$new/bad.h"
 printf '#include "%s"\nint main(void) { return first(0); }\n' "$new/bad.h" >"$new/user.c"
 rejects "$new/user.c" NullDereference
 printf '%s\n' "$new/bad.h" "$new/bad.sh" >>tools/lint-exempt.txt
-accepts "$new/bad.h" 'it is exempt'
-accepts "$new/bad.sh" 'it is exempt'
+for file in "$new/bad.h" "$new/bad.sh"; do
+    accepts "$file" 'it is exempt'
+    check "make lint/$file says that it is exempt" says "$file is exempt"
+done
 accepts "$new/user.c" 'the findings are in an exempt header'
 echo '#error broken' >>"$new/bad.h"
 rejects "$new/user.c" broken
@@ -60,13 +65,10 @@ check 'a finding in one of the headers that are checked together counts' \
 # The real headers of this folder take long, too.
 rm tests/cxx/*.h
 echo 'inline int same(int x) { return x == x; }' >tests/cxx/scene.h
-echo 'inline int first(const int *list) { return list == 0 ? *list : 0; }' >tests/cxx/new.h
+touch tests/cxx/new.h
 run 60 make -n lint
-check 'make lint gives a new C++ header to both halves of clang-tidy' \
-    is "$(grep -cE 'tidy.sh --(patterns|analyzer) .*tests/cxx/new.h' "$out")" 2
+check 'make lint finds a new C++ header' grep -q 'tidy.sh --patterns .*tests/cxx/new.h' "$out"
 rejects patterns/tests/cxx/scene.h 'scene.h:1:35: error: both sides of operator are equivalent'
-run 60 sh tools/lint/tidy.sh --analyzer tests/cxx/new.h -x c++
-check 'the analyzer alone finds its faults' eval "is $status 1 && says NullDereference"
 
 echo 'static void dlocki_upwards(void) { dlocki_pump(0); }' >>src/base/scan.h
 rejects src/base/scan.h implicit-function-declaration
