@@ -212,7 +212,8 @@ static void dlocki_sentinels_await(dlocki_node *node)
         left_ms = dlocki_most(left_ms, dlocki_sentinel_await(each));
     }
 
-    bool has_votes = node->is_found || (sentinels->searching && sentinels->voted_at <= now);
+    bool has_master = node->is_found || dlocki_is_up(&node->link);   /* see dlocki_is_last_hope */
+    bool has_votes = has_master || (sentinels->searching && sentinels->voted_at <= now);
     bool are_awaited = left_ms > 0 && has_votes;
     sentinels->step_began = now;
     sentinels->step_ends = DLOCKI_NEVER;

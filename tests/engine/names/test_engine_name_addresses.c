@@ -796,7 +796,7 @@ TEST(sentinels_that_briefly_know_no_master_do_not_end_a_standby)
 }
 
 /* The master rejects one write, while no sentinel can say where to connect instead. */
-TEST(a_connection_is_not_given_up_before_a_master_is_found)
+static struct call *holder_after_one_rejection(void)
 {
     sentinels_build(1, "all");
     dns_join(ONE_NAME);
@@ -805,22 +805,38 @@ TEST(a_connection_is_not_given_up_before_a_master_is_found)
     several_kill(S3);
     several_answer(MASTER, EXTEND, "-READONLY You can't write against a read only replica.\r\n");
     crowd_run(&the_crowd, 2 * LEASE);
-    assert_true(dlock_is_acquired(&holder->lock));
+    return holder;
+}
+
+TEST(a_connection_is_not_given_up_before_a_master_is_found)
+{
+    assert_true(dlock_is_acquired(&holder_after_one_rejection()->lock));
     pods_end();
 }
 
 TEST(a_release_uses_a_connection_that_works_again)
 {
-    sentinels_build(1, "all");
-    dns_join(ONE_NAME);
-    struct call *holder = holder_in(0, RENEWED);
-
-    several_kill(S3);
-    several_answer(MASTER, EXTEND, "-READONLY You can't write against a read only replica.\r\n");
-    crowd_run(&the_crowd, 2 * LEASE);
-
+    struct call *holder = holder_after_one_rejection();
     crowd_release(holder);
     assert_succeeds(BOUND, holder);
+
+    struct call *next = ask_for(0, ONCE);
+    assert_fails(2 * BOUND, next, DLOCK_UNREACHABLE);
+    pods_end();
+}
+
+/* The old master of a planned failover still accepts writes. */
+TEST(a_kept_connection_waits_for_a_sentinel_that_is_back)
+{
+    holder_after_one_rejection();
+    carry_all(-1, MASTER, PROMOTED);
+    several_start(S3);
+    server_at(S3)->latency_ms = 20;
+    sentinel_names(S3, PROMOTED, 2);
+    world_sleep(&the_world, CHECK);
+
+    struct call *call = crowd_take(&the_crowd, 0, "other", ONCE);
+    assert_string_equal(world_holder(on(PROMOTED), "other"), dlock_owner(&call->lock));
     pods_end();
 }
 
