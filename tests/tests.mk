@@ -61,7 +61,7 @@ build/$(1)/$(LINKED_LIBRARY) build/$(1)/$(TLS_LIBRARY): OUR_FLAGS += -iquote bui
 endef
 # Coverage is measured on the real header.
 $(foreach name,debug release asan tsan hiredis check-asan,$(eval $(call LINKED_IN,$(name))))
-# In the tests, dlock's worker for stress-any uses the shared copy too.
+# In the tests, dlock's worker for stress-any uses the shared copy too, which has the assertions.
 build/debug/any-dlock: build/debug/$(LINKED_LIBRARY)
 build/debug/stress/any/workers/dlock.o: $(DECLARED)/dlock.h
 build/debug/stress/any/workers/dlock.o: OUR_FLAGS += -iquote $(DECLARED)

@@ -4,8 +4,8 @@
 
 FATAL := $(if $(WERROR),-Werror)
 OUR_FLAGS = -I. -Wall -Wextra -DDLOCKI_WARNINGS $(FATAL) -MMD -MP
-# Compiling takes longer than most tests run, and four times as long with -O1. So only code that
-# computes for long is optimized, and the library that the suites share. CFLAGS=-O0 overrides that.
+# Compiling takes longer than most tests run, and three times as long with -O1. A flag for a single
+# object is worth its line only if it saves CI 20 s, or makes a fuzzer faster.
 # With -iquote src, "dlock.h" is src/dlock.h, so that errors and debuggers name the real file.
 debug_FLAGS := -O0 -g -iquote src
 release_FLAGS := -O2 -g
@@ -19,11 +19,8 @@ FUZZ_GUIDE := -fsanitize=fuzzer-no-link
 %/fuzz/wire.o %/fuzz/session.o %/fuzz/ops.o %/fuzz/small.o: \
     FUZZ_GUIDE += -fno-sanitize-coverage=trace-cmp,indirect-calls,stack-depth
 %/model.o: FUZZ_GUIDE :=
-%/model.o: debug_FLAGS += -O2
-%/model.o: hiredis_FLAGS += -O2
-%/linked/library.o: debug_FLAGS += -O1
-%/linked/library.o: hiredis_FLAGS += -O1
-%/model.o %/linked/library.o %_random.o %/ops.o: asan_FLAGS += -O1
+# Under ASan, this code runs for so long that optimizing it pays.
+%/linked/library.o: asan_FLAGS += -O1
 build/asan/stress/sim/%.o build/check-asan/stress/sim/%.o: asan_FLAGS += -O1
 # It contains the implementation, which takes longer to optimize than the short simulation runs.
 build/check-asan/stress/sim/world/kernel.o: asan_FLAGS += -O0
@@ -34,11 +31,6 @@ coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-u
 # gcc, and line numbers are enough for the reports of sanitizers.
 check-asan_FLAGS = $(asan_FLAGS) -g1
 check-fuzz_FLAGS = $(fuzz_FLAGS) -O0 -g1
-# These call little of the implementation, and clang skips the static functions that are not called.
-# gcc skips them only if it optimizes.
-build/debug/fuzz/pem.o build/check-fuzz/fuzz/pem.o build/check-asan/tests/unit/test_transport.o: \
-    OUR_FLAGS += -DDLOCK_STATIC
-build/debug/fuzz/pem.o: debug_FLAGS += -Og
 BY_CLANG := build/fuzz/% build/coverage/% build/check-asan/% build/check-fuzz/%
 $(BY_CLANG): override CC := clang
 $(BY_CLANG): override CXX := clang++

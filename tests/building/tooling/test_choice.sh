@@ -46,6 +46,9 @@ plans() {
 plans a_release_removes_the_label test_engine_many
 check 'make test: names that one test' says "DLOCK_TEST='a_release_removes_the_label'"
 check 'make test: builds no other suite' eval '! says test_url'
+run 60 env -u MAKEFLAGS -u CFLAGS make -n -W src/dlock.h test T=a_release_removes_the_label
+check 'make test: optimizes nothing after an edit in src/' \
+    is "$(grep -o -- ' -O.' "$out" | sort -u)" ' -O0'
 plans a_label_names_the_holder_and_nobody_else test_live_tools
 plans a_job_runs_once test_cxx
 plans 'a weakened test fails' test_mutants
