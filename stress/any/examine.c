@@ -82,6 +82,27 @@ static bool is_asleep(const struct stage *stage, const struct worker *worker)
     return worker->call == CALL_NONE || worker->slept > stage->mark;
 }
 
+static bool is_asleep_or_rested(const struct stage *stage, const struct worker *worker)
+{
+    return is_asleep(stage, worker) || has_rested(stage, worker);
+}
+
+bool await_pause(struct stage *stage, struct worker *worker)
+{
+    stage->mark = worker->slept;
+    let_rest(stage, worker, is_asleep_or_rested);
+    return goes_well(stage);
+}
+
+/* Otherwise chance would decide how many rounds of a waiter's loop come before the release. */
+bool release_first(struct stage *stage, struct worker *worker)
+{
+    stage->favored = worker;
+    bool good = release(stage, worker);
+    stage->favored = NULL;
+    return good;
+}
+
 /* A process that is stopped between its library's return and its answer would be blamed. Without
  * requests, the library cannot get a grant to return. */
 bool stop_asleep(struct stage *stage, struct worker *worker)

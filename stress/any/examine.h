@@ -17,6 +17,12 @@ bool await_timeout(struct stage *stage, struct worker *worker, int64_t span);
 /* Runs until the worker's call has ended, or it clearly waits. */
 bool go_on(struct stage *stage, struct worker *worker);
 
+/* Runs until a waiter is between two attempts, or has polled for a while without a pause. */
+bool await_pause(struct stage *stage, struct worker *worker);
+
+/* The worker releases before the proxies read anything more from or for the other workers. */
+bool release_first(struct stage *stage, struct worker *worker);
+
 bool acquire_again(struct stage *stage, struct worker *worker);
 bool stop_asleep(struct stage *stage, struct worker *worker);
 

@@ -41,7 +41,7 @@ struct tally {
     int totals[RESULTS];
     bool found[RULES];
     double seconds;
-    char why[2 * TEXT_MAX];   /* the first was skipped */
+    char why[2 * TEXT_MAX];   /* of the first run that was skipped */
 };
 
 enum { SITUATIONS_MAX = 16 };

@@ -13,6 +13,12 @@ enum {
 
 volatile sig_atomic_t stage_interrupted;
 
+/* The bytes of the other workers wait unread, as if this program had no processor. */
+static bool passes_traffic(const struct stage *stage, const struct worker *worker)
+{
+    return stage->favored == NULL || stage->favored == worker;
+}
+
 static bool poll_all(const struct stage *stage, int timeout_ms)
 {
     struct pollfd fds[(2 + WORKERS) * SERVERS_MAX + 2 * WORKERS];
@@ -22,7 +28,7 @@ static bool poll_all(const struct stage *stage, int timeout_ms)
         fds[count++] = (struct pollfd){gate_fd(&stage->backends[i].replication), POLLIN, 0};
     }
     for (const struct worker *each = stage->workers; each < stage->workers + WORKERS; each++) {
-        for (int i = 0; i < stage->timeline->servers; i++) {
+        for (int i = 0; i < stage->timeline->servers && passes_traffic(stage, each); i++) {
             fds[count++] = (struct pollfd){gate_fd(&each->gates[i]), POLLIN, 0};
         }
         fds[count++] = (struct pollfd){lines_fd(&each->process.output), POLLIN, 0};
@@ -45,7 +51,8 @@ static void count_idle_time(struct stage *stage)
     for (int i = 0; i < WORKERS; i++) {
         const struct worker *worker = &stage->workers[i];
         bool matters = worker->wants || worker->watched || worker->call != CALL_NONE;
-        sleeps[i] = matters && worker->process.pid != 0 && !process_is_busy(worker->process.pid);
+        sleeps[i] = matters && passes_traffic(stage, worker) && worker->process.pid != 0 &&
+                    !process_is_busy(worker->process.pid);
         quiet = quiet || sleeps[i];
     }
     for (int i = 0; i < stage->timeline->servers && quiet; i++) {
@@ -75,11 +82,11 @@ bool stage_turn(struct stage *stage)
     poll_all(stage, (int)(MAX(until_sample, 0) / MS) + 1);
     count_idle_time(stage);
     run_backends(stage);
-    for (int i = 0; i < WORKERS; i++) {
-        for (int server = 0; server < stage->timeline->servers; server++) {
-            gate_run(&stage->workers[i].gates[server]);
+    for (struct worker *each = stage->workers; each < stage->workers + WORKERS; each++) {
+        for (int i = 0; i < stage->timeline->servers && passes_traffic(stage, each); i++) {
+            gate_run(&each->gates[i]);
         }
-        worker_run(&stage->workers[i]);
+        worker_run(each);
     }
     if (stage_interrupted != 0) {
         timeline_end(stage->timeline, END_FATAL, "interrupted");

@@ -31,6 +31,7 @@ struct stage {
     int64_t mark;           /* the time or count from which a goal is measured   */
     int64_t sampled;        /* when the stage last looked which workers are idle */
     bool was_idle[WORKERS];
+    const struct worker *favored;   /* only its traffic passes; NULL = that of all workers */
 };
 
 /* A signal handler stores its signal here to end the run. */

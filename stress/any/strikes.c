@@ -25,7 +25,7 @@ const struct situation situations[] = {
      "C acquires", "A starts to acquire", "A tries; 0.2 leases pass", "C releases"},
 
     {"sweep-handover", "Strikes each request of a waiter whose turn comes.", ACQUIRES,
-     "C acquires; A tries; 0.02 leases pass", "C starts to release", "A acquires", ""},
+     "C acquires; A tries; A pauses between attempts", "C releases first", "A acquires", ""},
 
     {"sweep-dead", "Strikes each request that takes over from a dead holder.", ACQUIRES,
      "C acquires; C is killed; 1.1 leases pass", "A starts to acquire", "A acquires", ""},
@@ -44,7 +44,7 @@ const struct situation situations[] = {
 const struct fault faults[] = {
     {"delay-request", false, REFUSAL_NONE, "delayed", "",
      {{ANY_ACTIVITY, "try half late gone"}, {HOLDS, "quit quit-try"}}},
-    {"stray-request", false, REFUSAL_NONE, NULL, "", 
+    {"stray-request", false, REFUSAL_NONE, NULL, "",
      {{ANY_ACTIVITY, "alone self late"}, {ACQUIRES | HOLDS, "finish"}}},
     {"lose-request", false, REFUSAL_NONE, "lost", "",
      {{ANY_ACTIVITY, "alone gone"}, {RELEASES, "self"}}},
@@ -70,7 +70,7 @@ const struct fault faults[] = {
 static const struct meanwhile {
     const char *name;   /* if it ends with "-", a number of milliseconds follows */
     bool holds_back;    /* A's further requests */
-    const char *steps;
+    const char *steps;  /* NULL = they depend on the situation */
 } meanwhiles[] = {
     {"alone", false, OBSERVATION_BEGINS "; A goes on"},
     {"self", false, NULL},

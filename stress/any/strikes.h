@@ -30,7 +30,7 @@ struct fault {
     const char *name;
     bool is_for_replies;
     enum refusal refusal;
-    const char *trap;   /* the end of its step                               */
+    const char *trap;   /* the end of its step; NULL = that of a stray       */
     const char *then;   /* steps that follow the hit                         */
     struct {
         unsigned activities;
