@@ -29,6 +29,8 @@ $(call SUITES,test_live_lookups,sentinel-servers)
 $(call SUITES,$(call TESTS_IN,stress),stress-mutex)
 $(call PART,any-judge,stress/any/judge.c)
 $(call SUITES,test_any_judge,stress-mutex any-judge)
+$(call PART,any-plan,$(addprefix stress/any/,sweep.c points.c strikes.c shape.c),stress-program)
+$(call SUITES,test_any_plan,any-plan)
 
 $(call PROGRAM,guard,tests/building/compile/calls.cc)
 $(call PROGRAM,neighbour,tests/live/neighbours/neighbour.c,$(NEEDS_neighbours))

@@ -208,6 +208,17 @@ class RenewsWhenChecked(Plain):
         return self.start_lease(lambda: redis("PSETEX", self.key, self.lease_ms, self.owner))
 
 
+class TrustsAfterSlowRelease(Plain):
+    """It trusts a late grant. A waiter polls several times during a release."""
+
+    def acquire(self):
+        return self.take()
+
+    def release(self):
+        time.sleep(0.2)
+        return super().release()
+
+
 # --- bugs of renewal ---
 
 class RenewsAnyOwner(Renewing):
@@ -264,6 +275,11 @@ class RenewsAfterFailedRelease(Renewing):
         released = Plain.release(self)
         self.released.set()
         return released
+
+
+class NeverReleases(Renewing):
+    def release(self):
+        return True
 
 
 class ReleasesAnotherKey(Plain):

@@ -9,11 +9,15 @@
 . tests/harness/shell/pages.sh
 
 lock="/usr/bin/python3 -S tests/stress/any_locks.py"
-script=evalsha-$(printf %s "return redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])" |
-    sha1sum | cut -c 1-4)
+sha=$(printf %s "return redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])" |
+    sha1sum | cut -c 1-40)
+script=evalsha-$(echo "$sha" | cut -c 1-4)
 
+# A run has three workers. Each further one is a new A on a server that was kept.
+notes="echo >>\$LOCK_DIR/starts; [ \$(wc -l <\$LOCK_DIR/starts) -le 3 ] ||
+    redis-cli -u \$REDIS_URL script exists $sha >>'$work/cached'"
 fresh_home
-begin whole "$lock TrustsItsFallback" --scenario sweep-free --json "$work/json" \
+begin whole "$notes; $lock TrustsItsFallback" --scenario sweep-free --json "$work/json" \
     --junit "$work/junit.xml"
 shared_home=$home
 
@@ -26,7 +30,9 @@ DeletesByItsClock sweep-release/del/stray-request/late foreign-release
 TakesOverBlindly sweep-dead/del/delay-request/try overlap
 NeverReloads sweep-free/$script/noscript/alone no-recovery
 CountsAResend sweep-free/set/lose-reply/finish starved
-RenewsWhenChecked sweep-check/psetex/delay-request/late foreign-release"
+RenewsWhenChecked sweep-check/psetex/delay-request/late foreign-release
+TrustsAfterSlowRelease sweep-handover/set/delay-reply/late expired
+NeverReleases sweep-free/set/kill/next starved"
 echo "$bugs" | cat -n >"$work/bugs"
 
 while read -r number bug one violation; do
@@ -66,6 +72,9 @@ check 'a wrong name is refused' ends 2 'is not a run of the sweep'
 block docs/any-lock.md "A acquires; A's request del" >"$work/story"
 judge "$lock DeletesByItsClock" --scenario "$work/story" --lease-ms 1000
 check "the page's story strikes one request" caught "$work/story" foreign-release
+echo 'B is killed; the lock is examined' >"$work/story"
+judge "$control none" --scenario "$work/story"
+check 'the examination needs B' ends 2 'the story needs B to examine the lock'
 
 # --- side by side
 
@@ -87,6 +96,7 @@ check 'the path after an error is struck' caught sweep-free expired
 check 'the report says what was covered' \
     grep -q 'Of these, [2-9] and [2-9] differ, and it struck [2-9] and [2-9]' "$out"
 check 'it has the story' says "A's request $script will be refused with NOSCRIPT"
+check 'a server is kept, but not its scripts' is "$(sort -u "$work/cached")" 0
 check 'it is short' [ "$(grep -vc 'planned runs are done' "$out")" -le 100 ]
 check 'JUnit has each failed run once' is "$(grep -c '<failure' "$work/junit.xml")" \
     "$(sed -n 's/^sweep-free .* in \([0-9]*\) of .*/\1/p' "$out")"

@@ -113,6 +113,7 @@ judge "sh $work/slow" --scenario calm --lease-ms 200 --patience-ms 60000 --attem
     --junit "$junit" --markdown "$markdown"
 check 'a slow run is an error in the reports' reported 0 1
 check 'a slow run is not proven' ends 2 "not proven: the holder's lease may have ended"
+check 'its timeline ends with the reason' grep -q "^not proven: the holder's lease" "$out"
 judge "sh $work/slow" --scenario calm --lease-ms 200
 check 'a repetition with a longer lease decides' caught calm overlap
 refuses 'or the machine, was busy' 'while :; do :; done' --attempts 1
