@@ -140,6 +140,9 @@ static void leave_parent(const struct pool *pool, pid_t parent, int parent_end)
         close(pool->spares[i].socket);
     }
 
+    /* Linux may share the processors among sessions, and each worker has one. In a common session,
+     * all proxies and servers together would get as much time as one worker. */
+    setsid();
     prctl(PR_SET_PDEATHSIG, (unsigned long)SIGTERM, 0UL, 0UL, 0UL);
     if (getppid() != parent) {
         _exit(COULD_NOT_RUN);

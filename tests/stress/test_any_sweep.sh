@@ -88,6 +88,11 @@ judge "$notes" --scenario "$work/story,$work/story" --jobs 1
 check '--jobs 1 runs one story at a time' is "$status $(most_at_once "$work/folders")" '0 1'
 home=$shared_home
 
+# The worker notes the id and the session of its parent, which serves the proxies.
+judge "cut -d ' ' -f 1,6 /proc/\$PPID/stat >'$work/session'; $control none" --scenario release
+read -r player session <"$work/session"
+check 'each run has its own session, and so its share of the processors' is "$session" "$player"
+
 # --- a whole situation
 
 collect whole
