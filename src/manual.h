@@ -31,8 +31,8 @@ USE IT
             dlock_close(factory);
         }
 
-    A lock that you do not release ends with its lease, or at dlock_close(). DLOCK_SCOPED(lock)
-    declares a handle that is released when its block exits.
+    A lock that you do not release ends at dlock_close(), or with its lease unless it is renewed.
+    DLOCK_SCOPED(lock) declares a handle that is released when its block exits.
 
     In C++, also define DLOCK_CXX for dlock::factory, dlock::lock and dlock::mutex: see C++ LAYER.
 
@@ -45,8 +45,9 @@ USE IT
 WHAT IT GUARANTEES
     1. While dlock_is_acquired() is true and dlock_is_degraded() is false, no other client has been
        granted the lock. This assumes that the server keeps acknowledged writes, that its clock does
-       not jump forward, and that no operator removes the lock (dlock_break, DEL; see RENEWAL).
-       Clients that set options.holders share a lock up to that number.
+       not jump forward, that the holder's clock runs (in a paused virtual machine it does not), and
+       that no operator removes the lock (dlock_break, DEL; see RENEWAL). Clients that set
+       options.holders share a lock up to that number.
     2. Only the holder can release a lock. dlock_release() returns true if the lock was still held
        and this call released it. It never touches another client's lock.
     3. A busy lock (BUSY, or TIMEOUT after wait_ms) and an unreachable server (UNREACHABLE) are
@@ -101,5 +102,5 @@ LIMITS OF THIS VERSION
 
 CONTENTS
     Each function is described at its declaration, after this comment. These sections follow:
-    WAITING - RENEWAL - THREADS - NAMES - HOW LONG A CALL TAKES - MEMORY
+    WAITING - RENEWAL - THREADS - NAMES - HOW LONG A CALL TAKES - MEMORY - C++ LAYER
 */

@@ -3,7 +3,7 @@
 #
 #     sh tests/cli/tools/test_command_maintenance.sh build/debug/dlock
 #
-# It mostly waits, so the four set-ups are upgraded at the same time.
+# It mostly waits, so the set-ups are upgraded at the same time.
 # shellcheck disable=SC2016,SC2034,SC2154,SC2317 # strings, variables and functions for eval
 set -u
 
@@ -20,12 +20,24 @@ has_written() { until_true 60 replies "$1" aof_rewrite_in_progress:0 info persis
 is_synced() { until_true 60 replies "$1" master_link_status:up info replication; }
 is_busy() { "$dlock" -u "$1" --keep 1 -w 30 -E 3 --lease 5 "$key" true; is $? 3; }
 
-# ------------------------------------------------------------------------------ the four set-ups
+# ----------------------------------------------------------------------------------- the set-ups
 
 # Each function starts its servers, and sets DLOCK_URL and the variables that the page uses.
 one_server() {
     serve "$plain" && set_up "$url" && SERVER=$url DLOCK_URL=$url
 }
+
+# The clients' name for the server is a link to its socket.
+moving() {
+    serve "$plain" && set_up "$url" && NEW=$url && one_server || return
+    OLD_HOST=127.0.0.1 OLD_PORT=${SERVER##*:} DLOCK_URL=unix://$work/name
+    ln -s "$(home_of "$SERVER")/socket" "$work/name"
+}
+move_name() {
+    "$dlock" -n "late:$key" touch "$work/moving.stolen" # the new server would not know of it
+    ln -sf "$(home_of "$NEW")/socket" "$work/name"
+}
+stop() { halt "$1" && echo "$1" >>"$work/moving.restarted"; }
 
 sentinel() {
     limits=$(sed -n 's/^    \(min-replicas-\|repl-\)/\1/p' docs/operations.md)
@@ -117,7 +129,7 @@ upgrade() {
 }
 
 for set_up in 'one_server:One server' 'sentinel:A Sentinel set-up' 'cluster:A cluster' \
-    'quorum:A quorum'; do
+    'quorum:A quorum' 'moving:Moving it to another machine'; do
     upgrade "${set_up%:*}" "${set_up#*:}" >"$work/${set_up%:*}.log" 2>&1 &
     echo $! >"$work/${set_up%:*}.pid"
     children="$children $!"
@@ -225,7 +237,7 @@ halt "$url"
 
 # ---------------------------------------------------------------------- the results of the upgrades
 
-for set_up in one_server:1 sentinel:6 cluster:6 quorum:3; do
+for set_up in one_server:1 sentinel:6 cluster:6 quorum:3 moving:1; do
     name=${set_up%:*}
     until_true 240 has_exited "$(cat "$work/$name.pid")"
     children="$children $(for pid in "$work/client.$name".*.pid; do
