@@ -64,6 +64,13 @@ const struct holder *holder_find(const struct holders *holders, const char *owne
     return NULL;
 }
 
+bool share_ends_now(struct world *world, struct server *server, int lock, const char *owner)
+{
+    const struct model_key *set = server_key(world, server, lock, "fence");
+    int64_t ends_us = (int64_t)-model_key_score(set, owner, strlen(owner), 0);
+    return ends_us == server_clock(server, world->now);
+}
+
 int64_t kept_until(struct world *world, struct server *server, int lock, const char *owner)
 {
     struct holders holders;

@@ -10,6 +10,9 @@ void holders_read(struct world *world, struct server *server, int lock, struct h
 /* NULL: this owner is not among them. */
 const struct holder *holder_find(const struct holders *holders, const char *owner);
 
+/* Such a share no longer counts as a holder, but a repeated ask still finds it, with 0 ms left. */
+bool share_ends_now(struct world *world, struct server *server, int lock, const char *owner);
+
 /* Until when does the server keep the lock for this owner? 0: it does not. */
 int64_t kept_until(struct world *world, struct server *server, int lock, const char *owner);
 

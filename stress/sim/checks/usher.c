@@ -83,7 +83,7 @@ static bool must_serve(const struct order *order, const struct scene *scene)
     bool held = holder_find(&scene->before, order->owner) != NULL;
     switch (order->command) {
     case COMMAND_ASK:
-        return scene->before.ends_us == 0 || (order->limit > 1 && !held);
+        return scene->before.ends_us == 0 || (order->limit > 1 && !held && !scene->share_ends);
     case COMMAND_GIVE_BACK:
         return held || (scene->before.shared && scene->before.count > 0 && scene->in_line &&
                         order->has_ticket);

@@ -181,6 +181,7 @@ void judge_before(struct world *world, struct server *server, const struct order
     scene->can_serve = !switches->out_of_memory && !switches->read_only && !switches->no_publish &&
                        !switches->no_pubsub && !order->expires;
     scene->haunted = server->haunted;
+    scene->share_ends = share_ends_now(world, server, order->key, order->owner);
     line_read(server, queue, order, &scene->line);
     holders_read(world, server, order->key, &scene->before);
     if (order->command == COMMAND_BREAK) {

@@ -39,7 +39,7 @@ enum {
     JOBS = 2,       /* ids of each lock                      */
     DIALS = 5,      /* connections that a factory begins in one second */
     ALL = -1,
-    SOCKETS = 256,
+    SOCKETS = 512,
     NEWS = 16,      /* unread ones that the judge remembers  */
     OWNER_LENGTH = 36,
     QUICK_MS = 100, /* shorter leases are short for a network */
