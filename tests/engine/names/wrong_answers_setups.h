@@ -69,6 +69,29 @@ TEST(another_member_of_the_quorum_is_no_reason_to_move)
     pods_end();
 }
 
+/* The member is distant, so a question about its role is under way when the 30 s end. */
+TEST(a_member_that_gets_no_more_acquires_keeps_its_connection)
+{
+    enum { USELESS = THIRD + 1, POLLERS = 4 };
+    static const dlock_options polls = {.wait_ms = AGES, .no_queue = true, .retry_delay_ms = 20};
+    pods_build(4, 0);
+    several_kill(THIRD);
+    spoil(USELESS, REFUSES);
+    server_at(OLD)->latency_ms = 80;
+    server_at(NEW)->name = "10.0.0.2";
+    dns_join("redis://s0 redis://10.0.0.2 redis://10.0.0.3");
+    struct call *holder = crowd_take(&the_crowd, 0, "k", RENEWED);
+
+    name_moves(OLD, USELESS);
+    for (int i = 0; i < POLLERS; i++) {
+        ask_for(0, &polls);
+        run(40);
+    }
+    run_unlogged(MINUTE);
+    assert_true(dlock_is_acquired(&holder->lock));
+    pods_end();
+}
+
 TEST(a_plain_server_is_no_reason_to_leave_a_node_of_a_cluster)
 {
     cluster_begin(0);
