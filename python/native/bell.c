@@ -1,6 +1,4 @@
-/* Lets a thread sleep until a flag is set. On Linux, a condition variable would cost one more
- * system call than a futex. */
-#include "native.h"
+#include "bell.h"
 
 enum { STEP_NS = STEP_MS * 1000000, SECOND_NS = 1000000000 };
 

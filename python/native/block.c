@@ -1,6 +1,4 @@
-/* The base class for `with`. Python can raise KeyboardInterrupt before the first statement of a
- * function, or after its last. So methods that are written in Python cannot promise a release. */
-#include "native.h"
+#include "block.h"
 
 static PyObject *block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
@@ -59,12 +57,17 @@ static PyObject *block_acquire_and_enter(PyObject *self, PyObject *Py_UNUSED(arg
     return result;
 }
 
+static PyObject *exit_value(PyObject *arguments)
+{
+    PyObject *value;
+    PyObject *unused;
+    return PyArg_ParseTuple(arguments, "OOO:__exit__", &unused, &value, &unused) ? value : NULL;
+}
+
 static PyObject *block_exit(PyObject *self, PyObject *arguments)
 {
-    PyObject *type;
-    PyObject *value;
-    PyObject *traceback;
-    if (!PyArg_ParseTuple(arguments, "OOO:__exit__", &type, &value, &traceback)) {
+    PyObject *value = exit_value(arguments);
+    if (value == NULL) {
         return NULL;
     }
 
@@ -79,10 +82,8 @@ static PyObject *block_exit(PyObject *self, PyObject *arguments)
  * another search could find the hold of an outer block or of another thread. */
 static PyObject *block_find_and_exit(PyObject *self, PyObject *arguments)
 {
-    PyObject *type;
-    PyObject *value;
-    PyObject *traceback;
-    if (!PyArg_ParseTuple(arguments, "OOO:__exit__", &type, &value, &traceback)) {
+    PyObject *value = exit_value(arguments);
+    if (value == NULL) {
         return NULL;
     }
 

@@ -1,5 +1,7 @@
-/* Passes the result of a call from the driver to the thread or event loop that waits for it. */
-#include "native.h"
+#include "call.h"
+
+#include "pipe.h"
+#include "process.h"
 
 /* The caller is notified later. Otherwise its next call could have to wait for this callback. */
 void call_finish(struct handle *self, const dlock_lock *lock, bool answer)
@@ -50,6 +52,14 @@ static void unlist(struct handle *self)
             *at = self->next;
             return;
         }
+    }
+}
+
+void keeper_detach(struct handle *handle)
+{
+    if (handle->keeper != NULL) {
+        handle->keeper->caller = NULL;
+        handle->keeper = NULL;
     }
 }
 

@@ -1,8 +1,19 @@
-/* The thread that drives a factory, and closes it at the end. */
-#include "native.h"
+#include "driver.h"
+
+#include "call.h"
+#include "keeper.h"
+#include "password.h"
+#include "stand_in.h"
 
 #include <poll.h>
 #include <signal.h>
+
+void factory_close_locks(struct factory *self)
+{
+    stand_ins_close(self);
+    dlock_close(self->locks);
+    password_close(self->password);
+}
 
 /* Afterwards no stand-in uses the library either. */
 static void drive_until_closing(struct factory *self)

@@ -1,5 +1,50 @@
-/* A factory of dlock.h. */
-#include "native.h"
+#include "factory.h"
+
+#include "driver.h"
+#include "password.h"
+#include "process.h"
+
+/* These change only with the GIL, or after the interpreter has stopped. */
+static struct factory *driven;   /* the factories that have a driver */
+static bool has_exit_hook;
+
+/* Python's own exit handlers would be too early: daemon threads and other handlers still run. */
+static void close_factories(void)
+{
+    for (struct factory *each = driven; each != NULL; each = each->next) {
+        if (!factory_is_inherited(each)) {
+            driver_stop(each);
+        }
+    }
+
+    for (; driven != NULL; driven = driven->next) {
+        if (!factory_is_inherited(driven)) {
+            driver_join(driven);
+        }
+    }
+    has_exit_hook = false;   /* the program may start another interpreter */
+}
+
+static void add_driven(struct factory *factory)
+{
+    factory->next = driven;
+    driven = factory;
+
+    /* Python has room for only 32 hooks. C's would not run after an unhandled Ctrl-C. */
+    if (!has_exit_hook) {
+        has_exit_hook = Py_AtExit(close_factories) == 0 || atexit(close_factories) == 0;
+    }
+}
+
+static void remove_driven(const struct factory *factory)
+{
+    for (struct factory **at = &driven; *at != NULL; at = &(*at)->next) {
+        if (*at == factory) {
+            *at = factory->next;
+            return;
+        }
+    }
+}
 
 /* This runs early, because a finalizer cannot import while the interpreter exits. */
 static bool import_exceptions(struct factory *self)
@@ -23,11 +68,6 @@ PyObject *raise_error(const struct factory *self, int code, const char *text, Py
         Py_DECREF(error);
     }
     return NULL;
-}
-
-bool factory_is_inherited(const struct factory *self)
-{
-    return self->process != process_number();
 }
 
 bool factory_is_usable(const struct factory *self)
@@ -54,15 +94,8 @@ bool factory_prepare(struct factory *self)
         return false;
     }
     self->has_driver = true;
-    process_add(self);
+    add_driven(self);
     return true;
-}
-
-void factory_close_locks(struct factory *self)
-{
-    stand_ins_close(self);
-    dlock_close(self->locks);
-    password_close(self->password);
 }
 
 /* Each thread that calls this waits until the locks are released. */
@@ -140,7 +173,7 @@ static void factory_free(PyObject *object)
 {
     struct factory *self = (struct factory *)object;
     shut_down(self);
-    process_remove(self);
+    remove_driven(self);
 
     if (!factory_is_inherited(self)) {
         for (int i = 0; i < BELLS; i++) {

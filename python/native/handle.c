@@ -1,6 +1,11 @@
-/* A handle of dlock.h, with the result of its last call. */
-#include "native.h"
+#include "handle.h"
 
+#include "call.h"
+#include "factory.h"
+#include "keeper.h"
+#include "pipe.h"
+#include "process.h"
+#include "stand_in.h"
 #include "cli/base/command.h"
 
 /* A shorter rest of `keep` could end before the reply comes, and so hide a loss. */

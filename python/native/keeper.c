@@ -1,33 +1,14 @@
-/* The argument `keep`. A keeper takes a lock over from its handle, and sets its expiry. It never
- * releases the lock, because a late process would then repeat the work. It outlives the handle, so
- * that it can retry while the server is unreachable, and so that Ctrl-C does not stop it. */
-#include "native.h"
+#include "keeper.h"
 
+#include "call.h"
 #include "cli/base/command.h"
 
 enum { RETRY_MS = 100, ROUNDING_MS = 4 };
-
-struct keeper {
-    struct grant grant;
-    struct factory *factory;
-    struct handle *caller;   /* waits for the first attempt; needs the mutex; NULL = none */
-    int64_t until;
-    int64_t valid_until;     /* of the first attempt                                       */
-    struct keeper *next;     /* among those that will retry                               */
-};
 
 static void end(struct keeper *self)
 {
     dlock_forget(&self->grant.lock);
     free(self);
-}
-
-void keeper_detach(struct handle *handle)
-{
-    if (handle->keeper != NULL) {
-        handle->keeper->caller = NULL;
-        handle->keeper = NULL;
-    }
 }
 
 /* The lock was valid at the end of the block. If it has expired since, no work was unprotected. */

@@ -1,5 +1,4 @@
-/* The password file of a factory. The command's code reads and parses it. */
-#include "native.h"
+#include "password.h"
 
 #include "cli/base/command.h"
 #include "cli/base/password_text.h"

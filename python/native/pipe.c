@@ -1,5 +1,6 @@
-/* Tells an event loop which calls have finished: each writes its handle's address to one pipe. */
-#include "native.h"
+#include "pipe.h"
+
+#include "process.h"
 
 #include <fcntl.h>
 #include <stdatomic.h>

@@ -1,10 +1,7 @@
-/* A thread that waits for its call stands in for the driver, and reads the reply itself. Otherwise
- * each reply would wake the driver, and only then the caller, which can take longer than the reply.
- *
- * The driver polls an epoll set that has only the factory's descriptor. A stand-in switches that
- * entry off, which needs no wake-up. It does so before it sends its command, because a quick reply
- * would otherwise wake both threads. Other systems have no stand-ins. */
-#include "native.h"
+#include "stand_in.h"
+
+#include "call.h"
+#include "process.h"
 
 #ifdef __linux__
 

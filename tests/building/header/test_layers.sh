@@ -30,6 +30,21 @@ none 'no file of src/ includes a higher layer' "$(
 none "a layer's state.h has no functions or variables" "$(grep -nE '^(static|\{)' src/*/state.h)"
 none 'no file of cli/ includes a higher layer' "$(includes cli | against_layers cli)"
 
+# Prints "FILE USED_FILE" for each include, and for each global name of another file. A search of
+# the text needs no Python.h, and sees the code for all systems.
+native_uses() (
+    cd python/native || exit 1
+    grep '^#include "[^/]*"' -- *.[ch] | sed 's/:#include "/ /; s/".*//'
+    for source in *.c; do
+        sed -nE '/^static /d; s/^[A-Za-z][^({=]*[ *]([A-Za-z0-9_]+)(\(| =).*/\1/p' "$source" |
+            grep -lwFf /dev/stdin -- *.[ch] | sed "s/\$/ $source/"
+    done
+)
+# Each file is a layer of its own, so every cycle has such a use.
+none 'no file of python/native uses a higher one' "$(
+    native_uses | sed 's/\.[ch]//g' | sort -u | against_layers python/native
+)"
+
 sed -n '/ IMPLEMENTATION \*\//,/supported configuration \*\//p' dlock.h >"$work/code"
 none 'every file of src/ is in dlock.h' "$(
     for file in $parts; do grep -qF -- "- $file */" dlock.h || echo "$file"; done

@@ -1,11 +1,16 @@
 #!/bin/sh
-# The folders of src/ and of cli/ are layers. Test scripts read this file with ".".
+# The folders of src/ and of cli/ are layers, and so are the files of python/native. Test scripts
+# read this file with ".".
 
 # layers_of ROOT: from the lowest to the highest. Folders that are joined by "+" form one layer.
 layers_of() {
     case $1 in
     src) echo base+windows url protocol machine factory tls net servers run api cxx ;;
     cli) echo base options system locks status doctor holder job main.c ;;
+    python/native)
+        echo objects block password bell state process pipe call keeper stand_in driver factory \
+            handle module
+        ;;
     esac
 }
 

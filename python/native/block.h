@@ -1,0 +1,7 @@
+/* The base class for `with`. Python can raise KeyboardInterrupt before the first statement of a
+ * function, or after its last. So methods that are written in Python cannot promise a release. */
+#pragma once
+
+#include "objects.h"
+
+extern PyType_Spec block_spec;
