@@ -166,6 +166,25 @@ none "the pages have each name of the header's rules" "$(
     done
 )"
 
+# --- the page for reviewers
+
+quoted() { grep -o '`[^`]*`' | tr -d '`'; }
+none 'docs/review.md names only files that exist' "$(
+    quoted <docs/review.md | grep -E '^[a-z_/]*(/|\.h|\.lua)$' | while read -r path; do
+        [ -e "$path" ] || [ -e "src/$path" ] || echo "$path"
+    done
+)"
+none 'docs/review.md names only functions that exist' "$(
+    quoted <docs/review.md | grep '^dlocki_' | while read -r name; do
+        grep -q "^static.* $name(" dlock.h || echo "$name"
+    done
+)"
+none 'each test of docs/review.md catches a mutant' "$(
+    sed -n '/^| read |/,/^$/p' docs/review.md | cut -d '|' -f 4 | quoted | while read -r name; do
+        grep -qrE ":$name( |$)" tests/mutants || echo "$name"
+    done
+)"
+
 # --- the command's tables and its man page
 
 # Both print one line for each entry: its names, a tab, and its text.
