@@ -43,6 +43,8 @@ while read -r number bug one violation; do
     check "$bug: $one finds $violation" caught "$one" "$violation"
     check "$bug: the remedy is the page's" advises "$violation"
 done <"$work/bugs"
+check 'NeverReleases: the lock is not called stuck while a worker lives' \
+    grep -q 'next  *violated: starved' "$work/8.out"
 
 for error in OOM READONLY BUSY LOADING; do
     one=sweep-free/set/$(echo "$error" | tr '[:upper:]' '[:lower:]')/gone
