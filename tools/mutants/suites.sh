@@ -7,6 +7,8 @@
 # Compiling is most of the work, and without optimization clang needs half the time of gcc.
 cc=${CC:-cc}
 [ "$cc" != cc ] || ! command -v clang >/dev/null || cc=clang
+cxx=${CXX:-g++}
+[ "$cxx" != g++ ] || ! command -v clang++ >/dev/null || cxx=clang++
 hiredis_cflags=${HIREDIS_CFLAGS-$(pkg-config --cflags hiredis 2>/dev/null)}
 hiredis_libs=${HIREDIS_LIBS:-$(pkg-config --libs hiredis 2>/dev/null || echo -lhiredis)}
 lua_cflags=$(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
@@ -148,10 +150,24 @@ script() {
     printf '#!/bin/sh\n%s\n' "$2" >"out/$1" && chmod +x "out/$1"
 }
 
+# Makes the objects in out/sim.d. Only kernel.c has the Lua scripts, so a mutant of those can use
+# the other objects of the planted copy, which is built first.
+compile_simulator() {
+    set -- stress/sim/*.c stress/sim/*/*.c stress/shared/program/program.c
+    mkdir -p out/sim.d
+    if [ "$PWD" != "$work/planted" ] && [ "${path%%/*}" = scripts ]; then
+        cp "$work"/planted/out/sim.d/*.o out/sim.d || return
+        set -- stress/sim/world/kernel.c
+    fi
+    for source; do
+        compile -c -o "out/sim.d/$(echo "$source" | tr / -).o" "$source" || return
+    done
+}
+
 # All suites of the simulator share one program.
 build_simulator() {
     start='exec out/simulator --first --seeds'
-    link out/simulator stress/sim/*.c stress/sim/*/*.c stress/shared/program/program.c &&
+    compile_simulator && link out/simulator out/sim.d/*.o &&
         script sim "$start 1000" &&
         script sentinels "$start 1000 --sentinels" &&
         script sim_planned "$start 500 --sentinels --faults planned-failover,rolling-restart" &&
@@ -167,7 +183,8 @@ build() (
     file=$(source_of "$2")
     case $file in
     */kqueue.sh)
-        script "$2" "exec sh $file tests/unit/test_transport.c \
+        # Without -w, a warning of the compiler would count as a catch.
+        script "$2" "CC='$cc -w' exec sh $file tests/unit/test_transport.c \
             tests/live/loop/test_live_descriptors.c"
         ;;
     tests/cli/*) build_command && script "$2" "exec sh $file out/cli/dlock" ;;
@@ -175,7 +192,7 @@ build() (
     tests/cxx/*)
         # shellcheck disable=SC2086 # flags are words
         compile -c -o out/implementation.o tests/cxx/implementation.c &&
-            ${CXX:-g++} -std=c++20 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" \
+            $cxx -std=c++20 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" \
                 out/implementation.o "$work"/*.o -lcmocka $hiredis_libs $tls_libs -lpthread
         ;;
     *.cc)
