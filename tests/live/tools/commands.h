@@ -64,6 +64,8 @@ TEST(an_extend_writes_even_if_the_lease_is_long_enough, LIVE)
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
     assert_yes(dlock_acquire(live->factory, &lock, "k", &hour), &lock);
+    /* An extend asks for at least the rest of its lease, so a slow one would lengthen the hour. */
+    server_do(&live->server, "PEXPIRE k %d", 2 * 3600000);
     for (int persistent = 0; persistent < 2; persistent++) {
         int64_t writes = server_info(&live->server, "persistence", "rdb_changes_since_last_save");
         int64_t lease;
