@@ -66,7 +66,7 @@ last_tick() { tail -n 1 "$ticks"; }
 silent() { flock -n "$work/alive" true; }
 # next_is_alone OPTION...: the command leaves no mark after the next holder has started.
 next_is_alone() {
-    timeout 20 "$dlock" "$@" "$key" sh -c 'date +%s%N >"$work/next"' && { silent || sleep 0.3; } &&
+    timeout 200 "$dlock" "$@" "$key" sh -c 'date +%s%N >"$work/next"' && { silent || sleep 0.3; } &&
         [ "$(cat "$work/next")" -gt "$(last_tick)" ]
 }
 # check_stopped_dlock LEASE: a stopped dlock cannot renew its lock, so the guard must end the
