@@ -137,11 +137,13 @@ static int ticket_limit(const char *kind)
     return kind[0] == 's' ? limit : 1;
 }
 
-/* A sharer that sends the score of an earlier ticket gets that place back before anything else. */
+/* A sharer that sends the score of an earlier ticket gets that place back before anything else. At
+ * a free lock that is the script's first write, which a server without memory rejects. */
 void line_read(struct server *server, const struct model_key *queue, const struct order *order,
-               struct line *line)
+               bool is_free, struct line *line)
 {
-    double own = order->limit > 1 && order->score > 0 ? order->score : LAST_SCORE;
+    bool is_rejected = is_free && model_switches(server->model)->out_of_memory;
+    double own = order->limit > 1 && order->score > 0 && !is_rejected ? order->score : LAST_SCORE;
     line->count = 0;
     for (size_t i = 0; queue != NULL && queue->sorted && i < queue->count; i++) {
         const struct model_member *ticket = &queue->members[i];

@@ -29,6 +29,6 @@ bool is_heard(struct server *server, const char *owner);
 
 /* The line as this command finds it: with the client that asks, without one that leaves. */
 void line_read(struct server *server, const struct model_key *queue, const struct order *order,
-               struct line *line);
+               bool is_free, struct line *line);
 
 #endif /* SIM_HOLDERS_H */

@@ -182,8 +182,8 @@ void judge_before(struct world *world, struct server *server, const struct order
                        !switches->no_pubsub && !order->expires;
     scene->haunted = server->haunted;
     scene->share_ends = share_ends_now(world, server, order->key, order->owner);
-    line_read(server, queue, order, &scene->line);
     holders_read(world, server, order->key, &scene->before);
+    line_read(server, queue, order, scene->before.ends_us == 0, &scene->line);
     if (order->command == COMMAND_BREAK) {
         judge_strike_holders(world, server, order->key, true);
     }
