@@ -149,12 +149,20 @@ ask "$master" client unpause >/dev/null
 check '-n outlasts CLIENT PAUSE in a planned failover' leaves "$key"
 
 # ends_in_pause NAME OPTION...: the job starts a failover, and ends when that has been announced.
+# The master then rejects two writes, so dlock must try again after the 2 s in which it stays quiet.
 ends_in_pause() {
     key=$1
     shift
+    ask "$master" config resetstat >/dev/null
+    {
+        until_true 60 replies "$master" 'NOREPLICAS:count=\([2-9]\|[0-9][0-9]\)' info errorstats
+        ask "$master" config set min-replicas-to-write 0 >/dev/null
+    } &
+    children="$children $!"
     run 60 "$dlock" -u "$(url_of "$key")&$brief" --lease 200 -w 30 "$@" "$key" sh -c '
         until redis-cli -s "$0" sentinel failover "$DLOCK_KEY" | grep -q OK; do sleep 0.1; done
-        sleep 0.1' "$(home_of "$sentinel")/socket"
+        redis-cli -s "$1" config set min-replicas-to-write 5 >/dev/null
+        sleep 0.1' "$(home_of "$sentinel")/socket" "$(home_of "$master")/socket"
     check "$key in the pause: succeeds, and says nothing" eval 'is "$status" 0 && says_nothing'
 }
 ends_in_pause release
