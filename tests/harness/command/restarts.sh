@@ -53,7 +53,7 @@ serve() {
 # A subshell may have restarted a server, so only the files know the process ids.
 stop_servers() {
     # shellcheck disable=SC2046,SC2086 # words
-    kill -9 $children $(cat "$work"/port-*/pid 2>/dev/null) 2>/dev/null
+    kill_own $children $(cat "$work"/port-*/pid 2>/dev/null)
     children=
 }
 trap 'stop_servers; tidy' EXIT

@@ -13,6 +13,20 @@ children=         # what else is to be ended
 passed=0
 failed=0
 
+# kill_own PID...: a listed process may have ended long ago. While suites run side by side, process
+# ids are reused within a minute, so its id may now be that of another suite's server.
+kill_own() {
+    own=" $(descendants | xargs) "
+    for listed; do
+        case $own in *" $listed "*) ;; *) uses_work "$listed" || continue ;; esac
+        kill -9 "$listed"
+    done 2>/dev/null
+}
+# A daemon is no descendant, but its directory, arguments or variables name this script's folder.
+uses_work() {
+    { readlink "/proc/$1/cwd"; cat "/proc/$1/cmdline" "/proc/$1/environ"; } | grep -qaF "$work"
+}
+
 # What runs tidies up after itself; what was started may stand still. Whoever wants us to end may
 # say so more than once.
 tidy() {
@@ -20,7 +34,7 @@ tidy() {
     [ -z "$running" ] || { kill "$running" && wait "$running"; } 2>/dev/null
     [ -z "$chosen_check" ] || conclude_chosen_check
     # shellcheck disable=SC2086 # words
-    [ -z "$children" ] || kill -9 $children 2>/dev/null
+    [ -z "$children" ] || kill_own $children
     wait
     rm -rf "$work"
     [ -z "$chosen_check" ] || exit "$chosen_status"
