@@ -1,5 +1,6 @@
 /* Draws the results with gnuplot: a row of panels for each round trip, and a column for each
- * measure. It shows the scenarios that release the lock at once, where libraries differ most. */
+ * measure, or only one figure as bars. It shows the scenarios that release the lock at once, where
+ * libraries differ most. */
 #ifndef PEERS_CHART_H
 #define PEERS_CHART_H
 
@@ -100,9 +101,12 @@ inline void set_styles_and_legend(FILE *gnuplot, const comparison &at)
                 colour, line + 2);
         line++;
     }
+    double left = 0.06;
     for (size_t i = 0; i < at.contestants.size(); i++) {
+        const std::string &name = at.contestants[i].name;
         fprintf(gnuplot, "set label \"%s\" at screen %g,0.075 point linestyle %zu offset 1,-0.2\n",
-                at.contestants[i].name.c_str(), 0.04 + 0.138 * static_cast<double>(i), i + 1);
+                name.c_str(), left, i + 1);
+        left += 0.05 + 0.007 * static_cast<double>(name.size());
     }
 }
 
@@ -118,22 +122,63 @@ inline void plot_row(FILE *gnuplot, const results &found, const comparison &at)
     }
 }
 
-/* False: gnuplot has said why. */
-inline bool draw(const std::string &path, const results &found)
+inline void plot_panels(FILE *gnuplot, const results &found)
 {
-    FILE *gnuplot = popen("gnuplot", "we"); /* NOLINT(cert-env33-c): the command is a constant */
-    if (gnuplot == nullptr) {
-        return false;
-    }
-    fprintf(gnuplot,
-            "set terminal svg size 1000,620 font 'sans-serif,13' background 'white'\n"
-            "set output \"%s\"\n",
-            path.c_str());
     set_styles_and_legend(gnuplot, found.loopback);
     fputs("set multiplot layout 2,4 margins 0.085,0.97,0.19,0.9 spacing 0.065,0.07\n", gnuplot);
     plot_row(gnuplot, found, found.loopback);
     plot_row(gnuplot, found, found.delayed);
     fputs("unset multiplot\n", gnuplot);
+}
+
+constexpr size_t BARS_PROCESSES = 8;
+
+inline void plot_bars(FILE *gnuplot, const results &found)
+{
+    const comparison &at = found.delayed;
+    fputs("$bars << END\n", gnuplot);
+    for (const contestant &who : at.contestants) {
+        bool is_ours = who.name.rfind("dlock", 0) == 0;
+        for (const point &each : points_of(found, who, HANDOFFS)) {
+            if (each.processes == BARS_PROCESSES) {
+                fprintf(gnuplot, "%s %.0f %s\n", who.name.c_str(), each.height.value,
+                        is_ours ? "0x0072b2" : "0xaaaaaa");
+            }
+        }
+    }
+
+    fprintf(gnuplot,
+            "END\nset title 'Hand-offs per second among %zu processes, round trip %.2f ms'\n"
+            "set key off\nset border 0\nunset xtics\nset ytics scale 0\nset xrange [0:*]\n"
+            "set rmargin 8\nset yrange [%zu - 0.5:-0.5]\nset style fill solid noborder\n"
+            "plot $bars using ($2 / 2):0:($2 / 2):(0.35):3:ytic(1) with boxxyerror "
+            "linecolor rgbcolor variable, '' using 2:0:2 with labels left offset 0.5,0\n",
+            BARS_PROCESSES, at.round_trip_ms, at.contestants.size());
+}
+
+struct chart {
+    const char *size;
+    void (*plot)(FILE *gnuplot, const results &found);
+};
+
+constexpr chart ALL_PANELS = {"1000,620", plot_panels};
+constexpr chart BARS = {"640,260", plot_bars};
+
+/* Draws nothing if the path is empty. False: gnuplot has said why. */
+inline bool draw(const chart &wanted, const std::string &path, const results &found)
+{
+    if (path.empty()) {
+        return true;
+    }
+    FILE *gnuplot = popen("gnuplot", "we"); /* NOLINT(cert-env33-c): the command is a constant */
+    if (gnuplot == nullptr) {
+        return false;
+    }
+    fprintf(gnuplot,
+            "set terminal svg size %s font 'sans-serif,13' background 'white'\n"
+            "set output \"%s\"\n",
+            wanted.size, path.c_str());
+    wanted.plot(gnuplot, found);
     return pclose(gnuplot) == 0;
 }
 

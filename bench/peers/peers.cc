@@ -40,11 +40,12 @@ enum {
     HANG_SECONDS = 60   /* who has not answered by then never will */
 };
 
-const char USAGE[] = "usage: peers [--seconds N] [--json FILE] [--svg FILE]\n"
+const char USAGE[] = "usage: peers [--seconds N] [--json FILE] [--svg FILE] [--bars FILE]\n"
                      "What does a lock cost on this machine, with dlock and with other libraries?\n"
                      "  --seconds N  measure for about so long (20 or more, default 300)\n"
                      "  --json FILE  keep the figures for programs\n"
                      "  --svg FILE   draw a chart for both round trips\n"
+                     "  --bars FILE  draw only the hand-offs among 8 processes at 1 ms\n"
                      "  --help       this text\n";
 
 const peers::scenario SCENARIOS[] = {{1, 0}, {2, 0}, {8, 0}, {32, 0}, {2, 20}, {8, 20}, {32, 20}};
@@ -515,6 +516,7 @@ struct wishes {
     double seconds = 300;
     std::string json;
     std::string svg;
+    std::string bars;
 };
 
 /* False: the usage was wrong, or asked for; *status is the exit status. */
@@ -523,6 +525,7 @@ bool read_wishes(int argc, char **argv, wishes *wanted, int *status)
     static const option options[] = {{"help", no_argument, nullptr, 'h'},
                                      {"json", required_argument, nullptr, 'j'},
                                      {"svg", required_argument, nullptr, 'g'},
+                                     {"bars", required_argument, nullptr, 'b'},
                                      {"seconds", required_argument, nullptr, 's'},
                                      {nullptr, 0, nullptr, 0}};
     bool good = true;
@@ -535,6 +538,8 @@ bool read_wishes(int argc, char **argv, wishes *wanted, int *status)
             wanted->json = optarg;
         } else if (letter == 'g') {
             wanted->svg = optarg;
+        } else if (letter == 'b') {
+            wanted->bars = optarg;
         } else if (letter == 's') {
             char *end = nullptr;
             wanted->seconds = strtod(optarg, &end);
@@ -578,7 +583,8 @@ bool report(const wishes &wanted, const measuring &with, const peers::results &f
             fclose(file);
         }
     }
-    return (wanted.svg.empty() || peers::draw(wanted.svg, found)) && good;
+    return peers::draw(peers::ALL_PANELS, wanted.svg, found) &&
+           peers::draw(peers::BARS, wanted.bars, found) && good;
 }
 
 int run(const wishes &wanted, const bench::server &server, redisContext *context)
@@ -622,7 +628,7 @@ int main(int argc, char **argv)
     }
     bench::catch_signals();
     bench::server server;
-    if (!can_write(wanted.json) || !can_write(wanted.svg)) {
+    if (!can_write(wanted.json) || !can_write(wanted.svg) || !can_write(wanted.bars)) {
         return 1;
     }
     if (!server.start(true)) {
