@@ -54,7 +54,7 @@ TEST(after_30_s_the_old_connection_only_extends_and_releases)
         int acquires = acquires_at(OLD);
         for (int i = 0; i < 3; i++) {
             const char *text = locks_nowhere();
-            assert_mentions(text, "has lacked the old address for 30 s");
+            assert_mentions(text, "no longer resolves to the old address");
             run(700);
         }
         assert_int_equal(acquires_at(OLD), acquires);
