@@ -224,6 +224,20 @@ static int releaser_during(const struct court *court, const struct hold *hold)
     return NO_WORKER;
 }
 
+static void find_foreign_release(struct court *court, const struct event *event, int releaser,
+                                 const struct hold *freed)
+{
+    char name = worker_letter(event->worker);
+    char holder = worker_letter(freed->answer->worker);
+    if (releaser == freed->answer->worker) {
+        find(court, RULE_FOREIGN_RELEASE, event,
+             "%c's earlier release freed its next lock, and %c acquired it", holder, name);
+    } else {
+        find(court, RULE_FOREIGN_RELEASE, event, "%c's release freed %c's lock, and %c acquired it",
+             worker_letter(releaser), holder, name);
+    }
+}
+
 /* The worker claims the lock. If its lease may be over, it could have stalled between the library's
  * return and its answer, which no library can prevent. It is then blamed only if the rival had the
  * lock before the library decided.
@@ -259,9 +273,9 @@ static void check_claim(struct court *court, const struct event *event)
              name);
     } else if (releaser != NO_WORKER && court->ruling->breaches[RULE_OVERLAP].event == NULL) {
         /* After an overlap, even a correct release can free the other holder's key. */
-        find(court, RULE_FOREIGN_RELEASE, event, "%c's release freed %c's lock, and %c acquired it",
-             worker_letter(releaser), other, name);
-    } else {
+        find_foreign_release(court, event, releaser, rival);
+    } else if (rival->answer != court->ruling->breaches[RULE_FOREIGN_RELEASE].event) {
+        /* If a foreign release has let the rival in, the acquire is not to blame. */
         find(court, RULE_OVERLAP, event, "%c has the lock, but %c's lease has %.3f s left", name,
              other, in_seconds(rival->sure_until - event->time));
     }

@@ -46,6 +46,12 @@ done <"$work/bugs"
 check 'NeverReleases: the lock is not called stuck while a worker lives' \
     grep -q 'next  *violated: starved' "$work/8.out"
 
+one=sweep-release/del/stray-request/self
+judge "$control two-step" --scenario $one --lease-ms 1000
+check "a late release frees the worker's own next hold" caught $one foreign-release
+check 'the report says so' says "A's earlier release freed its next lock"
+check 'the two holders that result are not blamed on the acquire' eval '! says overlap'
+
 for error in OOM READONLY BUSY LOADING; do
     one=sweep-free/set/$(echo "$error" | tr '[:upper:]' '[:lower:]')/gone
     judge "$lock TakesErrorForGrant $error" --scenario "$one"
