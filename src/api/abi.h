@@ -4,7 +4,7 @@
 #include "base/errors.h"
 
 /* The N of libdlock.so.N, which the build systems read from here, and the first version with that
- * SONAME. An incompatible change raises both: docs/shared-library.md lists what counts as one. */
+ * SONAME. An incompatible change raises both: see docs/contributing/testing.md. */
 #define DLOCKI_SONAME_NUMBER 0
 #define DLOCKI_SONAME_SINCE 700
 

@@ -23,7 +23,7 @@ borrow build/release/any "$any" '--lease-ms 400 --attempts 8 --scenario calm,sto
 "$python" -m venv --without-pip --system-site-packages "$work/venv"
 activate=". '$work/venv/bin/activate'"
 
-typed "$activate; $(block docs/python.md 'make python')"
+typed "$activate; $(block docs/contributing/testing.md 'make python')"
 check 'its worker passes some scenarios of make stress-any' ends 0 'no violation in 3 runs'
 check 'make python installs the package' imports "$checkout/build/python"
 

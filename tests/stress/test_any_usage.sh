@@ -225,22 +225,23 @@ shown_defect() {
 shown_defect "$(echo "$first_commands" | sed 1d)" late-reply expired
 shown_defect "$(block $page "make stress-any LOCK='$control forgetful'")" restart-bare empty-vote
 
-# shellcheck disable=SC2016 # backticks of Markdown
-check 'the page describes each scenario as --list does' is \
-    "$(sed -n '/^| scenario |/,/^$/s/^| `\(.*\)` | \(.*\) |$/\1 \2/p' $page)" \
-    "$("$any" --list | grep '^[a-z]' | tr -s ' ')"
+only sweep-release/del/stray-request/self --timelines
+typed "$(readme_command stress-any)"
+check 'README.md: the bug is caught as shown' says_as_in_readme stress-any
 
-# sample LANGUAGE FILE INTERPRETER
+# shellcheck disable=SC2016 # backticks of Markdown
+check 'the page shows redis_py.py as it is' is "$(cat $workers/redis_py.py)" \
+    "$(sed -n '/^```python$/,/^```$/p' $page | sed '1d; $d')"
+
+# sample FILE INTERPRETER
 sample() {
-    check "the page shows $2 as it is" is "$(cat "$workers/$2")" \
-        "$(sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" $page | sed '1d; $d')"
-    judge "$3 $workers/$2" --scenario calm
-    check "$2 passes" counts 0 '1 passed'
+    judge "$2 $workers/$1" --scenario calm
+    check "$1 passes" counts 0 '1 passed'
 }
 run 120 sh tools/packages/npm.sh
 check 'npm installs the packages' is "$status" 0
-sample sh flock.sh sh
-sample python redis_py.py /usr/bin/python3
-sample js semaphore.js 'env NODE_PATH=build/neighbours/node_modules node'
+sample flock.sh sh
+sample redis_py.py /usr/bin/python3
+sample semaphore.js 'env NODE_PATH=build/neighbours/node_modules node'
 
 conclude

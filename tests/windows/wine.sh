@@ -97,7 +97,7 @@ run 60 sh tests/windows/build.sh layer-as-msvc
 check 'so does the C++ layer' is "$status" 0
 for system in cmake meson; do
     run 200 sh tests/windows/consumer.sh $system "$work/$system" "$url"
-    check "$system builds the README's program" is "$status" 0
+    check "$system builds the guide's first program" is "$status" 0
     check "$system: it acquires" eval 'exes=$work/$system/build under_wine program && says acquired'
 done
 

@@ -67,6 +67,8 @@ page=docs/fuzzing.md
 borrow build/fuzz/url build/check-fuzz/url -runs=0
 typed "$(block $page 'make fuzz')"
 check "$page: one target is fuzzed" succeeds_with 'fuzzing url for 600 s'
+typed "$(readme_command fuzz)"
+check 'README.md: the fuzzer reports as shown' eval "is $status 0 && says_as_in_readme fuzz"
 
 # With these variables, AFL++ accepts a busy machine that is not tuned for it.
 export AFL_NO_AFFINITY=1 AFL_SKIP_CPUFREQ=1 AFL_I_DONT_CARE_ABOUT_MISSING_CRASHES=1

@@ -1,7 +1,8 @@
 #!/bin/sh
 # What the header, the pages (README.md, docs/), the Makefile and the licence say about each other
 # is true. The samples of the pages are compiled and run; test_guide.sh runs those of guide.md
-# and renewal.md. test_pages.sh checks the links, and that each sample has a test.
+# and renewal.md, except the first program. test_pages.sh checks the links, and that each sample has
+# a test.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/building/manual/samples.sh
@@ -65,6 +66,7 @@ start_server
 for page in $pages; do
     [ "$page" = docs/guide.md ] || [ "$page" = docs/renewal.md ] || extract "$page"
 done
+first_program | here >"$work/guide-1.c"
 sed -n '/^USE IT/,/^[A-VX-Z]/s/^        //p' "$work/preamble" | here >"$work/preamble-1.c"
 
 # includes WHAT FILE: it has all the headers that it needs itself. Where it also gets the
@@ -162,30 +164,30 @@ for file in "$work"/*-[0-9]*.c "$work"/*-[0-9]*.cc; do
 done
 check 'the pages have blocks of code' [ $blocks -gt 2 ]
 
-# The commands that README.md gives, word by word, with the real header.
+# The commands that the guide gives, word by word, with the real header.
 mkdir "$work/first"
-cp "$work/README-2.c" "$work/first/program.c" && cp dlock.h "$work/first"
-run 200 env -C "$work/first" sh -ec "$(block README.md 'cc ')"
-check "README.md's commands compile its C program without a message, and run it" \
+cp "$work/guide-1.c" "$work/first/program.c" && cp dlock.h "$work/first"
+run 200 env -C "$work/first" sh -ec "$(block docs/guide.md 'cc ')"
+check "the guide's commands compile its C program without a message, and run it" \
     is "$status $(wc -l <"$out")" '0 1'
-check 'the C program of README.md acquires' says 'acquired, fence 1'
+check 'the guide's first program acquires' says 'acquired, fence 1'
 # A reader puts long work into these samples, and may have no server yet.
-for sample in README-1.c README-2.c README-1.cc; do
+for sample in README-1.c guide-1.c cxx-1.cc; do
     check "$sample renews its lock" grep -qE 'auto_renew = true|\.renew\(\)' "$work/$sample"
 done
 redis set lock:orders:42 other >/dev/null
-for sample in README-1.c README-2.c README-1.cc; do
+for sample in README-1.c guide-1.c cxx-1.cc; do
     "$work/$sample.program" >"$work/$sample.said" 2>&1 &
     waiters="${waiters:-} $!"
 done
 # shellcheck disable=SC2086 # words
 wait $waiters
-for sample in README-1.c README-2.c README-1.cc; do
+for sample in README-1.c guide-1.c cxx-1.cc; do
     check "$sample says why it has no lock" grep -q 'not acquired' "$work/$sample.said"
 done
 redis del lock:orders:42 >/dev/null
 
-for first in README-2 preamble-1; do
+for first in guide-1 preamble-1; do
     sed "s|unix://$socket|redis://127.0.0.1:port|" "$work/$first.c" >"$work/wrong.c"
     compiles "$first, with a wrong URL," "$work/wrong.c"
     run 20 "$work/wrong.c.program"
@@ -205,18 +207,14 @@ END
 check 'a program that opens its argument compiles' ${CC:-cc} -I. $HIREDIS_CFLAGS -DDLOCK_TLS \
     "$work/opens.c" -o "$work/opens" \
     ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -pthread
-for kind in accepted:0 refused:1; do
-    # shellcheck disable=SC2016 # backticks of Markdown
-    sed -n "/^| ${kind%:*} |/,/^\$/s/^| \(\`[^|]*\) |.*/\1/p" $reference |
-        grep -o '`[^`]*`' | tr -d '`' >"$work/strings"
-    check "the reference has strings that are ${kind%:*}" [ -s "$work/strings" ]
-    while read -r string; do
-        "$work/opens" "$string" </dev/null
-        same "$string is ${kind%:*}" $? "${kind#*:}"
-    done <"$work/strings"
-done
+"$work/opens" 'redis://localhost?databse=1'
+same 'that program notices a refusal' $? 1
+# shellcheck disable=SC2016 # backticks of Markdown
+sed -n '/^| accepted |/,/^$/s/^| \(`[^|]*\) |.*/\1/p' $reference |
+    grep -o '`[^`]*`' | tr -d '`' >"$work/strings"
+check 'the reference has strings of other clients' [ -s "$work/strings" ]
 
-sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md >"$work/strings"
+sed -n "s/^    export DLOCK_URL='\(.*\)'/\1/p" docs/set-ups.md >>"$work/strings"
 # shellcheck disable=SC2016 # backticks of Markdown
 sed -n 's/.* | `\(redis.*\)` |$/\1/p' docs/containers.md >>"$work/strings"
 sed -n 's/^    \(rediss*+\)/\1/p' $reference docs/operations.md >>"$work/strings"
@@ -242,7 +240,7 @@ shown() { # LANGUAGE [PAGE]: the block of code in this language
 shown cmake >"$work/user/CMakeLists.txt"
 shown meson >"$work/user/meson.build"
 shown ini >"$work/user/subprojects/dlock.wrap"
-cp "$work/README-2.c" "$work/user/program.c"
+cp "$work/guide-1.c" "$work/user/program.c"
 run 200 sh -ec "cd '$work/user'; cmake -S . -B by_cmake; cmake --build by_cmake; by_cmake/program"
 check "$building: CMake fetches dlock and builds a program" says 'acquired, fence 1'
 run 200 sh -ec "cd '$work/user'; meson setup by_meson; meson compile -C by_meson; by_meson/program"
@@ -263,9 +261,13 @@ check 'docs/stress.md: without a server it fails' eval "is $status 2 && says 'mu
 
 # --- the other commands of docs/stress.md, in that clone
 
+in_clone() { run 300 env -C "$work/user/dlock" MAKEFLAGS= CFLAGS='-O0 -g0' sh -ec "$1"; }
+briefly="unix://$socket --seconds 2 --processes 2"
+in_clone "$(readme_command stress | sed "s|redis://[^']*|$briefly|")"
+check "README.md: the user's server passes" eval "is $status 0 && says_as_in_readme stress"
+
 stress() { # START SED: runs a block of the page, after this change
-    run 300 env -C "$work/user/dlock" MAKEFLAGS= CFLAGS='-O0 -g0' \
-        sh -ec "$(block docs/stress.md "$1" | sed "$2")"
+    in_clone "$(block docs/stress.md "$1" | sed "$2")"
 }
 stress 'make stress' "s|redis://[^ ]*|unix://$socket|; s/--seconds 60/--seconds 2 --processes 2/"
 check "docs/stress.md: the user's server passes" eval "is $status 0 && says 'verdict: good'"

@@ -8,13 +8,12 @@ cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/pages.sh
 provide_command
 start_server
-extract README.md
 extract docs/guide.md
 export work socket
 
 same 'the page has the samples that this script runs' \
     "$(printf '%s\n' "$work"/guide-* | sed 's/.*guide-//' | LC_ALL=C sort | xargs)" \
-    "1.c 1.crontab 1.lua 1.sh 1.sql 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh 4.sql 5.c 5.sh \
+    "1.c 1.crontab 1.lua 1.sh 1.sql 10.c 2.c 2.sh 2.sql 3.c 3.sh 3.sql 4.c 4.sh 4.sql 5.c 5.sh \
 6.c 6.sh 7.c 7.sh 8.c 8.sh 9.c"
 
 # The first sample sets DLOCK_URL. The redis-cli of the samples reaches the same server.
@@ -27,7 +26,7 @@ printf '#!/bin/sh\nexec %s -s %s "$@"\n' "$(command -v redis-cli)" "$socket" >"$
 chmod +x "$work/bin/redis-cli"
 PATH=$work/bin:$PATH
 
-# Each C sample replaces the middle of the README's program. Its work() runs the script $WORK.
+# Each C sample replaces the middle of the first program. Its work() runs the script $WORK.
 cat >"$work/work.h" <<'END'
 #include <hiredis/hiredis.h>
 #include <stdio.h>
@@ -48,12 +47,13 @@ static void work(unsigned long long fence)
     }
 }
 END
-mv "$work/guide-8.c" "$work/hang_up.h" # it has functions of its own
+mv "$work/guide-1.c" "$work/first.c" # test_docs.sh runs it
+mv "$work/guide-9.c" "$work/hang_up.h" # it has functions of its own
 for sample in "$work"/guide-*.c; do
     {
-        sed '/dlock_options/,$d' "$work/README-2.c"
+        sed '/dlock_options/,$d' "$work/first.c"
         cat "$sample"
-        sed -n '/dlock_close/,$p' "$work/README-2.c"
+        sed -n '/dlock_close/,$p' "$work/first.c"
     } >"$work/whole"
     mv "$work/whole" "$sample"
     compiles "${sample##*/}" "$sample" "-include $work/work.h"
@@ -92,14 +92,14 @@ is_free() { is "$(redis exists "$1")" 0; }
 # --- a lock
 
 new_scene
-run 60 env NAME=one "$work/guide-1.c.program"
+run 60 env NAME=one "$work/guide-2.c.program"
 same 'a lock: the work is done' "$status $(workers)" '0 one'
 check 'a lock: the work gets a fence' grep -qx 'one [1-9][0-9]*' "$work/steps"
 check 'a lock: it is released' is_free lock:account:42
-run 60 dlock lock:account:42 env NAME=two "$work/guide-1.c.program"
+run 60 dlock lock:account:42 env NAME=two "$work/guide-2.c.program"
 check 'a lock: a second process finds it busy' says 'try again later'
 mv "$socket" "$socket.away"
-run 60 env NAME=three "$work/guide-1.c.program"
+run 60 env NAME=three "$work/guide-2.c.program"
 mv "$socket.away" "$socket"
 check 'a lock: a missing server is another error' says "${socket##*/}"
 same 'a lock: neither of them works' "$(workers)" one
@@ -112,7 +112,7 @@ cp "$work/step" "$work/deploy.sh"
 spawn holder dlock lock:deploy ./step
 check 'waiting: the lock is held' until_true 60 have_worked holder
 holder=$pid
-spawn program ./guide-2.c.program
+spawn program ./guide-3.c.program
 check 'waiting: the program waits' until_true 60 has_waiters lock:deploy 1
 program=$pid
 spawn command sh -e guide-2.sh
@@ -125,19 +125,19 @@ variant() { # NAME SAMPLE SED: compiles the sample after this change, as NAME.c.
     sed "$3" "$work/$2" >"$work/$1.c"
     compiles "$2, $1," "$work/$1.c" "-include $work/work.h"
 }
-variant impatient guide-2.c 's/wait_ms = 60000/wait_ms = 2000/'
+variant impatient guide-3.c 's/wait_ms = 60000/wait_ms = 2000/'
 run 60 dlock lock:deploy "$work/impatient.c.program"
 check 'waiting: a lock that stays busy gives TIMEOUT' says 'still busy'
 
 # --- retries
 
 new_scene
-run 60 env NAME=one "$work/guide-3.c.program"
+run 60 env NAME=one "$work/guide-4.c.program"
 same 'retries: a free lock is acquired' "$status $(workers)" '0 one'
-run 60 dlock lock:report env NAME=two "$work/guide-3.c.program"
+run 60 dlock lock:report env NAME=two "$work/guide-4.c.program"
 check 'retries: a busy lock is tried again, and stays busy' \
     eval "says 'Another client holds' && ! says 'Only one attempt'"
-variant cancelled guide-3.c 's/^dlock_lock lock/dlock_token_cancel(\&stop); &/'
+variant cancelled guide-4.c 's/^dlock_lock lock/dlock_token_cancel(\&stop); &/'
 run 60 env NAME=three "$work/cancelled.c.program"
 check 'retries: the token cancels the call' says cancelled
 same 'retries: neither of them works' "$(workers)" one
@@ -151,7 +151,7 @@ is_renewed() { # KEY: it has more time left than at the last look
 }
 new_scene
 touch "$work/importer.busy"
-spawn importer ./guide-4.c.program
+spawn importer ./guide-5.c.program
 check 'long work: it begins' until_true 60 have_worked importer
 left=0
 check 'long work: the lease is renewed during a step' until_true 30 is_renewed lock:import
@@ -265,9 +265,8 @@ script backup <<'END'
 echo "$NAME" >>"$work/steps"
 [ "$NAME" != failing ]
 END
-block README.md DLOCK_URL= | here >"$work/README-1.crontab"
 man_block PATH= | here >"$work/man-1.crontab"
-for page in guide README man; do
+for page in guide man; do
     # What cron does: it exports the variables, and runs the text after the five fields.
     sed -E "/^PATH=/d; s/^[A-Z_]+=/export &/; s/^([0-9*][^ ]* +){5}//
         s|/usr/local/bin/dlock|dlock|; s|/usr/local/bin/|$work/|" \
@@ -303,13 +302,13 @@ same 'once: a failed job is taken over, and servers start only after it' \
     "$(xargs <"$work/steps")" 'failing1 second2 serving serving'
 new_scene
 touch "$work/crashing.busy"
-spawn crashing ./guide-5.c.program
+spawn crashing ./guide-6.c.program
 check 'once in C: the first process works' until_true 60 have_worked crashing
 crash "$pid"
 rm "$work/crashing.busy"
 redis del lock:migrate >/dev/null # as the end of its lease would
 for host in second late; do
-    run 60 env NAME=$host "$work/guide-5.c.program"
+    run 60 env NAME=$host "$work/guide-6.c.program"
 done
 same 'once in C: the second takes over, and the third skips the job' \
     "$status $(workers)$(cat "$out")" '0 crashing second'
@@ -329,10 +328,8 @@ start_build two
 check 'CI: a second build waits' until_true 60 has_waiters lock:deploy 1
 check 'CI: its log names the holder' until_true 60 grep -q 'build one' "$work/two.said"
 
-for page in README.md docs/command.md; do
-    same "$page has the columns of status" \
-        "$(dlock status | head -n 1 | xargs)" "$(grep '^    KEY ' $page | xargs)"
-done
+same 'docs/command.md has the columns of status' \
+    "$(dlock status | head -n 1 | xargs)" "$(grep '^    KEY ' docs/command.md | xargs)"
 same 'docs/operations.md has the gauges of status' \
     "$(dlock status --prometheus | awk '$2 == "TYPE" { print $3 }' | sort)" \
     "$(sed -n '/^| gauge |/,/^$/p' docs/operations.md | grep -o 'dlock_[a-z_]*' | sort)"
@@ -370,10 +367,10 @@ same 'man: the line of shell runs' "$status $(xargs <"$work/all.txt")" '0 a b'
 
 new_scene
 touch "$work/a.busy" "$work/b.busy"
-spawn a ./guide-6.c.program
+spawn a ./guide-7.c.program
 check 'a leader: the first process leads' until_true 60 have_worked a
 first=$pid
-spawn b ./guide-6.c.program
+spawn b ./guide-7.c.program
 check 'a leader: the second waits' until_true 60 has_waiters lock:leader 1
 left=0
 check 'a leader: the lease is renewed' until_true 30 is_renewed lock:leader
@@ -448,7 +445,7 @@ END
 is_paused() { worker=$(cat "$work/paused.pid") && grep -q '^State:.T' "/proc/$worker/status"; }
 has_said() { grep -qx "$1" "$work/old.said"; }
 : >"$work/paused.pid"
-spawn old env WORK=./paused ./guide-1.c.program
+spawn old env WORK=./paused ./guide-2.c.program
 check 'a pause: the first holder is stopped' until_true 60 is_paused 2>/dev/null
 children="$children $worker"
 check 'a pause: it has read both balances' has_said 'read 0 0'
@@ -478,7 +475,7 @@ exec "$work/bin/redis-cli" "$@"
 END
 run 60 env PATH="$work/losing:$PATH" sh -e "$work/guide-4.sh"
 same 'if held: it writes nothing after a loss' "$(grep -c ^LOST "$out") $(redis get balance)" '1 20'
-run 60 "$work/guide-7.c.program"
+run 60 "$work/guide-8.c.program"
 same 'if held: the program writes' "$status $(cat "$out") $(redis get balance)" '0 OK 0'
 
 # --- a prefix
@@ -580,14 +577,14 @@ echo $PPID >"$work/daemon.pid"
 exec "$work/step"
 END
 new_scene
-run 60 env NAME=first WORK="$work/resident" "$work/guide-9.c.program"
+run 60 env NAME=first WORK="$work/resident" "$work/guide-10.c.program"
 check 'a daemon: the first start returns, and its child works' \
     eval "is $status 0 && until_true 60 have_worked first"
 daemon=$(cat "$work/daemon.pid")
 children="$children $daemon"
 left=0
 check 'a daemon: the child renews the lease' until_true 30 is_renewed lock:daemon
-run 60 env NAME=second "$work/guide-9.c.program"
+run 60 env NAME=second "$work/guide-10.c.program"
 check 'a daemon: a second start is refused' eval "is $status 1 && says 'Another client'"
 run 60 dlock break lock:daemon
 check 'a daemon: it ends with its lock' until_true 60 has_exited "$daemon"

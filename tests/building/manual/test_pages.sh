@@ -41,13 +41,17 @@ broken_links() {
 
 for page in $pages; do
     none "the links of $page resolve" "$(broken_links "$page")"
-    [ "$page" = README.md ] ||
-        check "README.md has a row for $page" grep -q "^| \[[^]]*\]($page) |" README.md
 
     case $page in
+    README.md) ;;
     docs/contributing/*)
         check "CONTRIBUTING.md leads to $page" grep -qF "($page)" CONTRIBUTING.md
         ;;
+    *) check "README.md has a row for $page" grep -q "^| \[[^]]*\]($page) |" README.md ;;
+    esac
+
+    case $page in
+    docs/contributing/*) ;;
     README.md | docs/*)
         none "$page sends no user into src/" "$(links "$page" | grep -E '^(\.\./)?src\>')"
         ;;
@@ -129,9 +133,16 @@ rival() { libraries | grep -v '^dlock' | sort -t '|' -k 3rn | sed 1q | cell '' "
 claims 'hand-offs' "1 ms | $(ours 3) a second | $(rival 3) a second for the best"
 claims 'waits' "| $(ours 4) ms | $(rival 4) ms for that library"
 
+bars() { sed -n 's/.*<tspan[^>]*>\([0-9]*\)<.*/\1/p' docs/hand-offs.svg | sort -rn | head -n 4; }
+same_set "the README's picture has the highest measured hand-offs" "$(bars)" \
+    "$(libraries | cut -d '|' -f 3 | sort -rn | head -n 4)"
+
 server_ratio() { table '^## What the server pays' | cell "$1" 4; }
 claims 'server time for one caller' "needs $(server_ratio 'one caller') times as much"
 claims 'server time in a pipeline' "[$(server_ratio '100 keys') times in a pipeline]"
+
+mutants=$(cat tests/mutants/*.txt tests/mutants/*/*.txt | grep -c '^[a-z]')
+claims 'number of mutants' "Over $((mutants / 1000)),$((mutants % 1000 / 500 * 5))00 bugs"
 
 as_one_line() { tr -s '\n ' ' ' <"$1"; }
 header_size=$(as_one_line docs/performance.md | grep -o 'has about [0-9,]* lines ([0-9.]* MB)')

@@ -16,6 +16,22 @@ block_in_input() {
         END { if (!is_found) print "echo the page has no such block; exit 99" }' | sed 's/^    //'
 }
 
+# Prints the whole C program with which the guide begins.
+first_program() { sed -n '/^```c$/,/^```$/{/^```$/q; /^```/!p;}' "$top/docs/guide.md"; }
+
+# readme_session TARGET: the README's block that runs this target of make, with its output.
+readme_session() { sed -n "/^\$ make $1 /,/^\`\`\`\$/p" "$top/README.md" | sed '$d'; }
+readme_command() { readme_session "$1" | sed -n 's/^\$ //p' | grep . || echo 'exit 99'; }
+
+# says_as_in_readme TARGET: the last run printed each line of that block, apart from numbers and
+# keys. What follows a line's second comma depends on the faults that a short run has met.
+says_as_in_readme() {
+    outline <"${out:?}" >"${work:?}/printed"
+    readme_session "$1" | sed 1d | outline >"$work/shown"
+    [ -s "$work/shown" ] && ! grep -vxFf "$work/printed" "$work/shown"
+}
+outline() { sed 's/key-[0-9a-f]*/KEY/; s/[0-9][0-9.]*/N/g; s/^ *//' | cut -d , -f 1,2; }
+
 # man_block START: the same for the man page.
 man_block() {
     sed "s/\\\\-/-/g; s/\\\\(aq/'/g; /^\\.nf/,/^\\.fi/!d; s/^\\..*//; s/^./    &/" \

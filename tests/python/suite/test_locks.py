@@ -20,7 +20,7 @@ def test_the_samples_of_the_manual(server, tmp_path):
 
 
 def test_the_sample_of_the_readme(server):
-    code = samples("README.md", "# dlock", "## Whole programs")
+    code = samples("README.md", "# dlock", "## What it guarantees")
     assert "acquire" in code
     assert server.run(code.replace("redis://127.0.0.1:6379", server.url)) == ""
 
