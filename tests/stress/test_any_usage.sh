@@ -225,7 +225,7 @@ shown_defect() {
 shown_defect "$(echo "$first_commands" | sed 1d)" late-reply expired
 shown_defect "$(block $page "make stress-any LOCK='$control forgetful'")" restart-bare empty-vote
 
-only sweep-release/del/stray-request/self --timelines
+only sweep-release/del/stray-request/self
 typed "$(readme_command stress-any)"
 check 'README.md: the bug is caught as shown' says_as_in_readme stress-any
 

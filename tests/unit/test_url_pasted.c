@@ -152,6 +152,7 @@ static const char *const refusals[][2] = {
     {"redis://a:7000,redis://b:7000", "redis+cluster://"},
     {"redis://a:7000,redis://b:7000", "quorum"},
     {"[\"redis://a\",\"redis://b\"]", "quorum"},
+    {"redis://a redis://a/1 redis://b", "named twice"},
     {"a:1, b:1", "several servers"},
     {"redis+cluster://a:1 b:1", "commas"},
     {"redis+cluster://:S3CRET, x@a", "space"},

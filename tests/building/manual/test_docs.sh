@@ -170,7 +170,7 @@ cp "$work/guide-1.c" "$work/first/program.c" && cp dlock.h "$work/first"
 run 200 env -C "$work/first" sh -ec "$(block docs/guide.md 'cc ')"
 check "the guide's commands compile its C program without a message, and run it" \
     is "$status $(wc -l <"$out")" '0 1'
-check 'the guide's first program acquires' says 'acquired, fence 1'
+check "the guide's first program acquires" says 'acquired, fence 1'
 # A reader puts long work into these samples, and may have no server yet.
 for sample in README-1.c guide-1.c cxx-1.cc; do
     check "$sample renews its lock" grep -qE 'auto_renew = true|\.renew\(\)' "$work/$sample"

@@ -592,7 +592,7 @@ forget "$daemon"
 
 # --- a user's own test
 
-for program in 1:order 4:import; do
+for program in 2:order 5:import; do
     sed 's/"unix:[^"]*"/getenv("DLOCK_URL")/' "$work/guide-${program%:*}.c" >"$work/own.c"
     compiles "${program#*:}, with DLOCK_URL," "$work/own.c" "-include $work/work.h"
     mv "$work/own.c.program" "$work/${program#*:}"

@@ -17,6 +17,7 @@ block_in_input() {
 }
 
 # Prints the whole C program with which the guide begins.
+# shellcheck disable=SC2016 # backticks of Markdown
 first_program() { sed -n '/^```c$/,/^```$/{/^```$/q; /^```/!p;}' "$top/docs/guide.md"; }
 
 # readme_session TARGET: the README's block that runs this target of make, with its output.
@@ -24,13 +25,13 @@ readme_session() { sed -n "/^\$ make $1 /,/^\`\`\`\$/p" "$top/README.md" | sed '
 readme_command() { readme_session "$1" | sed -n 's/^\$ //p' | grep . || echo 'exit 99'; }
 
 # says_as_in_readme TARGET: the last run printed each line of that block, apart from numbers and
-# keys. What follows a line's second comma depends on the faults that a short run has met.
+# keys. What follows a second comma or a semicolon depends on the faults that a short run has met.
 says_as_in_readme() {
     outline <"${out:?}" >"${work:?}/printed"
     readme_session "$1" | sed 1d | outline >"$work/shown"
     [ -s "$work/shown" ] && ! grep -vxFf "$work/printed" "$work/shown"
 }
-outline() { sed 's/key-[0-9a-f]*/KEY/; s/[0-9][0-9.]*/N/g; s/^ *//' | cut -d , -f 1,2; }
+outline() { sed 's/key-[0-9a-f]*/KEY/; s/[0-9][0-9.]*/N/g; s/^ *//; s/;.*//' | cut -d , -f 1,2; }
 
 # man_block START: the same for the man page.
 man_block() {
