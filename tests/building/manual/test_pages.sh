@@ -142,7 +142,7 @@ claims 'server time for one caller' "needs $(server_ratio 'one caller') times as
 claims 'server time in a pipeline' "[$(server_ratio '100 keys') times in a pipeline]"
 
 mutants=$(cat tests/mutants/*.txt tests/mutants/*/*.txt | grep -c '^[a-z]')
-claims 'number of mutants' "Over $((mutants / 1000)),$((mutants % 1000 / 500 * 5))00 bugs"
+claims 'number of mutants' "Over $(echo $((mutants - mutants % 500)) | sed 's/...$/,&/') bugs"
 
 as_one_line() { tr -s '\n ' ' ' <"$1"; }
 header_size=$(as_one_line docs/performance.md | grep -o 'has about [0-9,]* lines ([0-9.]* MB)')
