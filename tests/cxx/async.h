@@ -4,6 +4,7 @@
 
 #include "tests/cxx/scene.h"
 
+#include <sched.h>
 #include <sys/mman.h>
 #ifdef __cpp_impl_coroutine
 #include <coroutine>
@@ -113,8 +114,27 @@ TEST(a_dropped_call_leaves_nothing)
     SOON(!s.has("busy"));
 }
 
+/* While this exists, the caller and its new threads share one processor. A thread that is woken then
+ * tends to run before the one that woke it has finished. */
+struct one_processor {
+    one_processor()
+    {
+        cpu_set_t one;
+        CPU_ZERO(&one);
+        CPU_SET(static_cast<size_t>(sched_getcpu()), &one);
+        CHECK(sched_getaffinity(0, sizeof before, &before) == 0);
+        CHECK(sched_setaffinity(0, sizeof one, &one) == 0);
+    }
+    ~one_processor() { sched_setaffinity(0, sizeof before, &before); }
+    one_processor(const one_processor &) = delete;
+    one_processor &operator=(const one_processor &) = delete;
+
+    cpu_set_t before;
+};
+
 TEST(a_dropped_future_does_not_wait_for_the_result_thread)
 {
+    const one_processor shared;
     std::atomic<int> stage{0};
     const dlock::factory locks = s.open();
     locks.acquire_async("long").then([&](dlock::lock) {
