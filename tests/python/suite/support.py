@@ -22,10 +22,10 @@ def until(condition):
         time.sleep(0.02)
 
 
-def samples(path, after, before):
-    """The blocks of Python between two headings of a page."""
+def samples(path, after, before=None):
+    """The blocks of Python between two headings of a page, or from one to the page's end."""
     page = (pathlib.Path(__file__).parents[3] / path).read_text()
-    part = page[page.index(after):page.index(before)]
+    part = page[page.index(after):page.index(before) if before else None]
     return "".join(re.findall(r"```python\n(.*?)```", part, re.DOTALL))
 
 

@@ -64,7 +64,7 @@ def test_a_celery_task(locks, server, tmp_path):
 
 
 def test_a_scheduler_in_four_workers(server, tmp_path):
-    recipe = samples(PAGE, "### A scheduler", "## Testing")
+    recipe = samples(PAGE, "### A scheduler")
     recipe = recipe.replace('minute="*"', 'second="*"').replace("keep=30", "keep=0.5")
     write_module(tmp_path, server, f"{recipe}\napplication = print\nrecord()\n")
 
