@@ -522,12 +522,10 @@ struct wishes {
 /* False: the usage was wrong, or asked for; *status is the exit status. */
 bool read_wishes(int argc, char **argv, wishes *wanted, int *status)
 {
-    static const option options[] = {{"help", no_argument, nullptr, 'h'},
-                                     {"json", required_argument, nullptr, 'j'},
-                                     {"svg", required_argument, nullptr, 'g'},
-                                     {"bars", required_argument, nullptr, 'b'},
-                                     {"seconds", required_argument, nullptr, 's'},
-                                     {nullptr, 0, nullptr, 0}};
+    static const option options[] = {
+        {"help", no_argument, nullptr, 'h'},          {"json", required_argument, nullptr, 'j'},
+        {"svg", required_argument, nullptr, 'g'},     {"bars", required_argument, nullptr, 'b'},
+        {"seconds", required_argument, nullptr, 's'}, {nullptr, 0, nullptr, 0}};
     bool good = true;
     for (int letter; good && (letter = getopt_long(argc, argv, "+:", options, nullptr)) != -1;) {
         if (letter == 'h') {
