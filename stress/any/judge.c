@@ -83,6 +83,7 @@ struct court {
     int64_t lease;
     struct party parties[WORKERS];
     const struct event *unserved;
+    const struct event *let_in;   /* the grant that a delayed release has made possible */
     int64_t deleted;    /* when a server last ran a command that deletes    */
     int acquires;       /* calls, of all workers                            */
     bool disturbed;     /* there has been a fault                           */
@@ -229,6 +230,10 @@ static void find_foreign_release(struct court *court, const struct event *event,
 {
     char name = worker_letter(event->worker);
     char holder = worker_letter(freed->answer->worker);
+    if (court->parties[releaser].release_is_late && court->let_in == NULL) {
+        court->let_in = event;
+    }
+
     if (releaser == freed->answer->worker) {
         find(court, RULE_FOREIGN_RELEASE, event,
              "%c's earlier release freed its next lock, and %c acquired it", holder, name);
@@ -274,8 +279,8 @@ static void check_claim(struct court *court, const struct event *event)
     } else if (releaser != NO_WORKER && court->ruling->breaches[RULE_OVERLAP].event == NULL) {
         /* After an overlap, even a correct release can free the other holder's key. */
         find_foreign_release(court, event, releaser, rival);
-    } else if (rival->answer != court->ruling->breaches[RULE_FOREIGN_RELEASE].event) {
-        /* If a foreign release has let the rival in, the acquire is not to blame. */
+    } else if (rival->answer != court->let_in) {
+        /* If a delayed release has let the rival in, the acquire is not to blame. */
         find(court, RULE_OVERLAP, event, "%c has the lock, but %c's lease has %.3f s left", name,
              other, in_seconds(rival->sure_until - event->time));
     }

@@ -114,8 +114,8 @@ TEST(a_dropped_call_leaves_nothing)
     SOON(!s.has("busy"));
 }
 
-/* While this exists, the caller and its new threads share one processor. A thread that is woken then
- * tends to run before the one that woke it has finished. */
+/* While this exists, the caller and its new threads share one processor. A thread that is woken
+ * then tends to run before the one that woke it has finished. */
 struct one_processor {
     one_processor()
     {
