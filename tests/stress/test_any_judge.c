@@ -74,6 +74,17 @@ TEST(a_worker_that_exits_is_sure_to_hold_only_until_its_last_line)
     FINDS("overlap", TAKES(0, A), TAKES(100, B), AT(200, B, WORKER_EXITED));
 }
 
+TEST(only_a_delayed_release_explains_the_overlap_that_follows)
+{
+    FINDS("foreign-release", TAKES(0, A), TRIES_TO_FREE(10, A), AT(11, A, PROXY_HELD_BACK),
+          TAKES(1100, B), AT(1200, A, PROXY_ARRIVED), DELETES(1200), TAKES(1300, C),
+          CLAIMS(1400, B));
+
+    /* A's grant is false, and B's release has deleted only B's own key. */
+    FINDS("overlapforeign-release", ASKS(0, A), TAKES(1, B), AT(10, B, ASKED_RELEASE), GETS(11, A),
+          AT(12, B, PROXY_FORWARDED), DELETES(12), TAKES(20, B), CLAIMS(30, A));
+}
+
 TEST(a_lease_counts_from_the_first_request)
 {
     FINDS("overlap", ASKS(0, A), AT(500, A, PROXY_FORWARDED), GETS(501, A), TAKES(1200, B));
