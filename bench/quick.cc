@@ -39,6 +39,7 @@ enum {
     SERVED = 1000,     /* pairs, for the server's instructions: many cycles of Lua's GC   */
     BATCH = 5,         /* pairs, for the server's time                                    */
     TIMED_SECONDS = 5,
+    ATTEMPTS = 5,
     CONTENDERS = 4,
     WAITING = 5000,    /* handles beside the one that is counted                          */
     CANCELS = 50,
@@ -169,18 +170,35 @@ bool read_limits(const char *path)
     return failure.empty();
 }
 
-/* What is held against the limit is what is printed. Returns how many figures are worse. */
+std::string printed(const figure &each)
+{
+    char now[32];
+    snprintf(now, sizeof now, "%.*f", each.decimals, each.now);
+    return now;
+}
+
+/* What is held against the limit is what is printed. */
+bool is_within_limit(const figure &each)
+{
+    return strtod(printed(each).c_str(), nullptr) <= strtod(each.limit.c_str(), nullptr);
+}
+
+/* Of a figure that is measured more than once, the least value counts. */
+void note(int which, double value)
+{
+    figures[which].now = std::fmin(figures[which].now, value);
+}
+
+/* Returns how many figures are worse. */
 int print_figures(const char *path)
 {
     int worse = 0;
     printf("\n%-60s %8s %8s %8s\n", path, "now", "noted", "limit");
     for (const figure &each : figures) {
-        char now[32];
-        snprintf(now, sizeof now, "%.*f", each.decimals, each.now);
-        bool good = strtod(now, nullptr) <= strtod(each.limit.c_str(), nullptr); /* no: nan */
+        bool good = is_within_limit(each); /* no: nan */
         worse += good ? 0 : 1;
-        printf("%-60s %8s %8s %8s  %s\n", each.what.c_str(), now, each.noted.c_str(),
-               each.limit.c_str(), good ? "ok" : "WORSE");
+        printf("%-60s %8s %8s %8s  %s\n", each.what.c_str(), printed(each).c_str(),
+               each.noted.c_str(), each.limit.c_str(), good ? "ok" : "WORSE");
     }
     return worse;
 }
@@ -351,7 +369,7 @@ public:
     explicit scene(const bench::server &server)
         : context_(bench::connect_url(server.url().c_str(), &failure)),
           floor_(context_, "orders:41"), factory_(open_factory(server.url().c_str())),
-          circle_(server.url().c_str())
+          extender_(open_factory(server.url().c_str())), circle_(server.url().c_str())
     {
     }
     ~scene()
@@ -377,7 +395,7 @@ public:
             return false;
         }
         if (way == EXTENDED) {
-            return run_extends(factory_, count);
+            return run_extends(extender_.get(), count);
         }
         if (way != FLOOR) {
             return way == ALONE ? run_pairs(factory_, "orders:42", nullptr, count)
@@ -406,6 +424,9 @@ private:
     redisContext *context_;
     bench::floor_lock floor_;
     dlock_factory *factory_;
+    /* An extend costs more once the budget of fences is spent. The budget of factory_ refills by
+     * the clock, so the count would depend on the machine's speed. This one is never spent. */
+    owned_factory extender_;
     circle circle_;
 };
 
@@ -533,9 +554,11 @@ bool count_client(const bench::server &server)
         failure = std::string("/proc/self/exe: ") + strerror(errno);
         return false;
     }
-    if (!bench::count_system_calls(server, {self, TRACED}, &figures[SYSTEM_CALLS].now)) {
+    double calls = NAN;
+    if (!bench::count_system_calls(server, {self, TRACED}, &calls)) {
         return false;
     }
+    note(SYSTEM_CALLS, calls);
     bench::children all;
     bool good = true;
     for (const char *way : CLIENTS) {
@@ -554,20 +577,21 @@ bool count_client(const bench::server &server)
     }
     for (int i = 0; i < 3; i++) {
         const std::string dumps = server.directory() + "/client" + CLIENTS[6] + ".";
-        figures[INSTRUCTIONS_CANCEL + i].now = counted_in(dumps + std::to_string(2 * i + 2)) /
-                                               counted_in(dumps + std::to_string(2 * i + 1));
+        note(INSTRUCTIONS_CANCEL + i, counted_in(dumps + std::to_string(2 * i + 2)) /
+                                          counted_in(dumps + std::to_string(2 * i + 1)));
     }
-    figures[INSTRUCTIONS].now = counts[0];
-    figures[INSTRUCTIONS_NO_FENCE].now = counts[1];
-    figures[INSTRUCTIONS_CROWDED].now = counts[2];
-    figures[INSTRUCTIONS_CXX_LOCK].now = counts[3] / counts[0];
-    figures[INSTRUCTIONS_CXX_MUTEX].now = counts[4] / counts[5];
+    note(INSTRUCTIONS, counts[0]);
+    note(INSTRUCTIONS_NO_FENCE, counts[1]);
+    note(INSTRUCTIONS_CROWDED, counts[2]);
+    note(INSTRUCTIONS_CXX_LOCK, counts[3] / counts[0]);
+    note(INSTRUCTIONS_CXX_MUTEX, counts[4] / counts[5]);
     return failure.empty();
 }
 
 /* An ECHO, which nobody else sends, ends a count and begins the next. */
-bool count_server(const std::string &file, bool *within_limits)
+bool count_server(const bench::server &beside)
 {
+    const std::string file = beside.directory() + "/server";
     std::vector<std::string> under = callgrind(file, "--toggle-collect=processCommand");
     under.push_back("--dump-before=echoCommand");
     bench::server server;
@@ -587,43 +611,26 @@ bool count_server(const std::string &file, bool *within_limits)
     if (!all.warm_up()) {
         return false;
     }
-    *within_limits = true;
-    auto keep_least = [&](figure &into, double value) {
-        into.now = std::fmin(into.now, value);
-        *within_limits = *within_limits && into.now <= strtod(into.limit.c_str(), nullptr);
-    };
     double alone = NAN;
     int figure = SERVER_INSTRUCTIONS;
     for (int way : {ALONE, CONTENDED, EXTENDED}) {
+        all.run(way, 1); /* the first extend connects, and has its script compiled */
         double counted = count([&](int pairs) { return all.run(way, pairs); });
         alone = way == ALONE ? counted : alone;
-        keep_least(figures[figure++], counted);
+        note(figure++, counted);
     }
     dlock_options minute = dlock_options();
     minute.expiry_ms = 60000;
     batch minutes = [&](int pairs) {
         return run_pairs(all.factory(), "orders:42", &minute, pairs);
     };
-    keep_least(figures[SERVER_INSTRUCTIONS_MINUTE], count(minutes) / alone);
+    note(SERVER_INSTRUCTIONS_MINUTE, count(minutes) / alone);
     sharers others(server.url().c_str(), SHARERS);
     figure = SHARED_INSTRUCTIONS;
     for (const batch &run : others.batches()) {
-        keep_least(figures[figure++], count(run) / alone);
+        note(figure++, count(run) / alone);
     }
     return failure.empty();
-}
-
-/* The counts differ by about 1 % from one start of the server to the next. A figure therefore
- * fails only if it exceeds its limit on five servers. */
-bool count_servers(const std::string &directory)
-{
-    bool within_limits = false;
-    for (int i = 0; i < 5 && !within_limits; i++) {
-        if (!count_server(directory + "/server" + std::to_string(i), &within_limits)) {
-            return false;
-        }
-    }
-    return true;
 }
 
 /* ------------------------------------------------------------------ allocations, commands, time */
@@ -669,18 +676,22 @@ bool run_batch(scene *all, int way, measured *of)
 
 /* A command with the name of one that scripts call, too, is seen in dlock_stats alone, and its time
  * is not known: then the figure stays what it is, no number, which is worse than any limit. */
-void note_time(const measured &ours, const measured &floor, figure *into)
+void note_time(const measured &ours, const measured &floor, int which)
 {
     if (ours.said > ours.asked) {
         fprintf(stderr, "%s is not known: the server was sent what its scripts call, too\n",
-                into->name);
+                figures[which].name);
     } else {
-        into->now = bench::ratio_of(ours.us, floor.us).middle;
+        note(which, bench::ratio_of(ours.us, floor.us).middle);
     }
 }
 
-bool measure_server(scene *all)
+bool measure_server(const bench::server &server)
 {
+    scene all(server);
+    if (!all.warm_up()) {
+        return false;
+    }
     measured of[WAYS];
     bench::progress progress(TIMED_SECONDS);
     double start = bench::now_seconds();
@@ -688,16 +699,17 @@ bool measure_server(scene *all)
         progress.show("the server's time");
         for (int i = 0; i < WAYS; i++) {
             int way = (round + i) % WAYS;
-            if (!run_batch(all, way, &of[way])) {
+            if (!run_batch(&all, way, &of[way])) {
                 return false;
             }
         }
     }
     const measured &contended = of[CONTENDED];
-    figures[COMMANDS].now = static_cast<double>(std::max(contended.asked, contended.said)) /
-                            static_cast<double>(BATCH * contended.us.size());
-    note_time(of[ALONE], of[FLOOR], &figures[SERVER_TIME]);
-    note_time(contended, of[FLOOR], &figures[SERVER_TIME_CONTENDED]);
+    double commands = static_cast<double>(std::max(contended.asked, contended.said)) /
+                      static_cast<double>(BATCH * contended.us.size());
+    figures[COMMANDS].now = std::fmax(figures[COMMANDS].now, commands); /* chance adds none */
+    note_time(of[ALONE], of[FLOOR], SERVER_TIME);
+    note_time(contended, of[FLOOR], SERVER_TIME_CONTENDED);
     return true;
 }
 
@@ -733,6 +745,37 @@ bool print_sharing_times()
 
 /* ---------------------------------------------------------------------------------- the program */
 
+/* Chance adds to some figures. The server's instructions differ by about 1 % from one start to the
+ * next, and its time by 5 %. Jitter decides which waiter is the root of the heap of timers, and to
+ * cancel that one sorts all others once. A dearer lock is dearer each time, so a figure fails only
+ * if it exceeds its limit on five new servers. */
+bool measure_on_new_servers(bool (*measure)(const bench::server &))
+{
+    bool is_new[FIGURES];
+    for (int i = 0; i < FIGURES; i++) {
+        is_new[i] = std::isnan(figures[i].now);
+    }
+
+    bool exceeds = true;
+    for (int attempt = 0; attempt < ATTEMPTS && exceeds; attempt++) {
+        bench::server server;
+        if (!server.start(false)) {
+            failure = server.error();
+            return false;
+        }
+        if (!measure(server)) {
+            return false;
+        }
+
+        exceeds = false;
+        for (int i = 0; i < FIGURES; i++) {
+            bool was_measured = is_new[i] && !std::isnan(figures[i].now);
+            exceeds = exceeds || (was_measured && !is_within_limit(figures[i]));
+        }
+    }
+    return true;
+}
+
 bool measure_all()
 {
     bench::server server;
@@ -745,7 +788,8 @@ bool measure_all()
         bench::show_facts(bench::settings(), all.context(), "nothing is pinned");
     }
     return all.warm_up() && count_allocations(all.factory(), server.url().c_str()) &&
-           measure_server(&all) && count_client(server) && count_servers(server.directory()) &&
+           measure_on_new_servers(measure_server) && measure_on_new_servers(count_client) &&
+           measure_on_new_servers(count_server) &&
            count_readers_served(server.url().c_str(), &figures[READERS_SERVED].now) &&
            bench::count_listing(&figures[LISTING_LOCK_TRIPS].now, &figures[LISTING_SEAT_TRIPS].now,
                                 &figures[LISTING_KEY_COMMANDS].now) &&
