@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import textwrap
+import threading
 import time
 
 PATIENCE = 90
@@ -20,6 +21,25 @@ def until(condition):
     while not condition():
         assert time.monotonic() < deadline, "the condition never became true"
         time.sleep(0.02)
+
+
+def let_threads_rest():
+    """Call it before a fork. A child hangs if another thread was inside ASan's malloc."""
+    def states():
+        tasks = pathlib.Path("/proc/self/task")
+        others = set(os.listdir(tasks)) - {str(threading.get_native_id())}
+        return {task: re.findall(r"State:\s+(\w)|switches:\s+(\d+)",
+                                 (tasks / task / "status").read_text()) for task in others}
+
+    def are_at_rest():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # a thread has ended
+            before = states()
+            time.sleep(0.05)
+            return states() == before and all(state[0][0] == "S" for state in before.values())
+        return False
+
+    if "libasan" in os.environ.get("LD_PRELOAD", ""):
+        until(are_at_rest)
 
 
 def samples(path, after, before=None):

@@ -86,6 +86,7 @@ def test_an_unused_locks_has_no_descriptor(server):
 def test_a_close_and_a_fork_leave_no_descriptor(server):
     server.run(first="import os; before = os.listdir('/dev/fd')", code="""
         locks.acquire("key").release()
+        let_threads_rest()
         if os.fork() == 0:
             os._exit(os.listdir("/dev/fd") != before)
         assert os.wait()[1] == 0
@@ -99,6 +100,7 @@ def test_a_child_keeps_the_descriptors_that_it_has_reused(server):
     server.run("""
         import ctypes
         locks.acquire("key").release()
+        let_threads_rest()
         if ctypes.PyDLL(None).fork() == 0:
             os.closerange(3, 100)
             reused = [os.open(os.devnull, os.O_RDONLY) for _ in range(20)]
@@ -116,6 +118,7 @@ def test_a_child_has_its_own_locks(server, fork):
         mutex = locks.lock("key", wait=0)
         with mutex as lock:
             locks.locked("key")
+            let_threads_rest()
             if {fork}() == 0:
                 assert not lock.held and not mutex.acquire()
                 locks.acquire("other").release()
