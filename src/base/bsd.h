@@ -10,6 +10,7 @@
 /* A second kqueue for the timer would add a level of nesting. macOS then refuses to add dlock_fd to
  * a kqueue that is itself polled. */
 #define dlocki_timer_open NULL
+#define dlocki_is_unheard NULL
 #ifdef NOTE_MACH_CONTINUOUS_TIME   /* count sleep, and do not fire late to save power */
 #define DLOCKI_TIMER_NOTES (NOTE_MACH_CONTINUOUS_TIME | NOTE_CRITICAL)
 #else

@@ -50,6 +50,10 @@ typedef struct dlocki_kernel {
     bool (*context_open)(void *context);
     void (*context_close)(void *context);
     bool wakes_lag;   /* a wake-up can arrive after the drain that was meant for it */
+    bool (*is_unheard)(void *context, int fd);   /* has the other host stopped acknowledging?     */
+    /* Stands in for the TLS handshake of all connections, in tests without OpenSSL. Returns 0 when
+     * it is complete, EAGAIN if the socket must become readable first, or another errno. */
+    int (*shake)(void *context, int fd);
 } dlocki_kernel;
 
 /* Wakes a thread that polls. For an eventfd both descriptors are the same. */

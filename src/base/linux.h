@@ -1,4 +1,4 @@
-/* What only Linux has: eventfd, epoll, timerfd, and its way to reset a connection. */
+/* What only Linux has: eventfd, epoll, timerfd, and its ways to check and reset a connection. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -19,6 +19,20 @@ static void dlocki_abort(void *context, int fd)
     memset(&nothing, 0, sizeof nothing);
     nothing.sa_family = AF_UNSPEC;
     (void)connect(fd, &nothing, sizeof nothing);
+}
+
+/* Reads the beginning of struct tcp_info, which strict POSIX mode hides. An acknowledgement resets
+ * both counts. A single probe may be a keepalive that has only just been sent. */
+static bool dlocki_is_unheard(void *context, int fd)
+{
+    struct {
+        unsigned char state, congestion, retransmits, probes;
+    } info = {0, 0, 0, 0};
+    socklen_t size = sizeof info;
+    (void)context;
+
+    (void)getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size);
+    return info.retransmits > 0 || info.probes > 1;
 }
 
 static int dlocki_wake_fd(void *context)

@@ -124,4 +124,6 @@ static const dlocki_kernel dlocki_system = {
     dlocki_context_open,      /* context_open   */
     dlocki_context_close,     /* context_close  */
     DLOCKI_WAKES_LAG,         /* wakes_lag      */
+    dlocki_is_unheard,        /* is_unheard     */
+    NULL,                     /* shake          */
 };

@@ -7,6 +7,7 @@
  *   cancels     where to look for cancelled calls                      factory/
  *   callbacks   the callbacks that are due                             factory/
  *   names       host names, their addresses and lookups                net/
+ *   parking     sockets that have timed out, and may be resumed        net/
  *   node        one server: links, debts, unsent commands              net/
  *   cluster     the members, and the master of each slot               servers/
  *   quorums     for each lock, a handle on each server                 servers/
@@ -70,6 +71,8 @@ struct dlock_factory {
     dlocki_cancels cancels;
     dlocki_callbacks callbacks;
     dlocki_names names;
+    struct dlocki_parking *parking;   /* NULL: no socket was ever parked             */
+    int parked_count;
     dlocki_waits waits;
     dlocki_crew crew;
     int node_count;

@@ -30,6 +30,8 @@ typedef struct dlocki_purpose {
     void (*hear)(struct dlocki_link *);
     /* The connection has ended, and is to be closed. */
     void (*lose)(struct dlocki_link *, const dlocki_ending *);
+    /* Does this answer no flight? NULL: the link gets only replies. */
+    bool (*is_message)(const dlocki_reply *);
 } dlocki_purpose;
 
 /* Hooks that depend on the set-up of the servers. Unused hooks are NULL. */

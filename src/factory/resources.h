@@ -87,6 +87,20 @@ static void dlocki_fd_close(dlock_factory *factory, int fd)
     }
 }
 
+/* Ends a connection, even if a forked child has it open. `resets`: undelivered bytes are lost. */
+static void dlocki_socket_close(dlock_factory *factory, int fd, bool resets)
+{
+    if (fd >= 0 && !factory->forked) {
+        if (resets && factory->kernel->abort != NULL) {
+            (factory->kernel->abort)(factory->context, fd);
+        }
+        if (factory->kernel->end != NULL) {
+            factory->kernel->end(factory->context, fd);
+        }
+    }
+    dlocki_fd_close(factory, fd);
+}
+
 /* Returns 0, or -errno. After a failure the waker may still be passed to dlocki_waker_close. */
 static int dlocki_waker_open(dlock_factory *factory, dlocki_waker *waker)
 {
@@ -159,6 +173,7 @@ static void dlocki_say_cause(const dlocki_node *node, dlock_error *error, int ca
 }
 
 static const char dlocki_says_garbage[] = "sent an invalid or unexpected reply";
+static const char dlocki_says_late[] = "did not reply in time";
 static const char dlocki_says_closed[] = "closed the connection";
 static const char dlocki_says_wordless[] =
     "closes connections without replying; if it requires TLS, write rediss://";

@@ -77,6 +77,10 @@ static void dlocki_put_handshake(dlocki_link *link)
 {
     dlock_factory *factory = link->node->factory;
     dlocki_url *url = link->node->url;
+    if (!dlocki_login_begin(link)) {
+        return;
+    }
+
     if (factory->login != NULL) {
         dlocki_ask_login(factory, url);
     }

@@ -11,6 +11,7 @@
 #include "factory/resources.h"
 #include "factory/lists.h"
 #include "net/link_state.h"
+#include "net/resume.h"
 #include "net/failure.h"
 
 /* May a server store something with the factory's id for this pending call? */
@@ -45,6 +46,7 @@ static bool dlocki_id_may_change(const dlock_factory *factory)
 static void dlocki_node_forget_id(dlocki_node *node)
 {
     node->link.connection.is_named = false;
+    dlocki_old_subscription_end(&node->inbox);
 
     if (dlocki_is_up(&node->inbox)) {
         dlock_error why;

@@ -85,6 +85,7 @@ static void dlocki_on_inbox_reply(dlocki_link *inbox)
         }
     } else if (asked == DLOCKI_COMMAND_SUBSCRIBE && message.kind == DLOCKI_MESSAGE_SUBSCRIBED) {
         dlocki_flight_land(inbox);
+        dlocki_parking_settle(inbox);
         inbox->subscribed_at = factory->now;
         node->before_inbox = node->link.connection.flight_count;
         node->subscription = inbox->generation;

@@ -1,8 +1,8 @@
-/* What a connection may send, and whether its replies count. Four independent questions decide
- * that, and each has its own member. Only this file writes them.
+/* What a connection may send, whether its replies count, and what a timeout does to it. Five
+ * independent questions decide that, and each has its own member. Only this file writes them.
  *
  * `state`: how far has it got? Any failure leads to DOWN.
- *   DOWN        dial                                    -> CONNECTING
+ *   DOWN        dial, or resume a parked socket         -> CONNECTING
  *   CONNECTING  connected, and the node `probes`        -> PROBING
  *               or the set-up checks its servers        -> CHECKING
  *               or needs_ping, on trial, or unconfirmed -> PINGING, and so does any scout
@@ -29,7 +29,16 @@
  *                                              no other may be dialled            net/moves.h
  *
  * `proof`: what has worked on it? This only grows, and limits nothing. It decides whether the end
- * of the connection counts as a failure, and what the error says. */
+ * of the connection counts as a failure, and what the error says.
+ *
+ * `worth`: what would a new socket cost the server again? This only grows, and stays with the
+ * socket. A timeout leads to DOWN, but parks a dear socket unless its path is dead, and the next
+ * dial of that address resumes it. net/patience.h says when that dial prefers a new socket.
+ *                                   a timeout   when it is resumed, CONNECTING waits for
+ *   CHEAP       no TLS, or not yet  closes it
+ *   SHAKING     a TLS handshake     parks it    the rest of the handshake
+ *   SECURE      that is complete    parks it    the late replies, of which none counts
+ *   LOGGED_IN   the login is sent   parks it    the same; the login is not repeated */
 #pragma once
 #include "base/config.h"
 #include "factory/factory.h"
@@ -134,6 +143,29 @@ static inline bool dlocki_is_scout(const dlocki_link *link)
     return link == link->node->scout;
 }
 
+/* Is this one of the links to the node's own server, which share a rate limit? */
+static bool dlocki_is_server_link(const dlocki_link *link)
+{
+    return link->place == &link->node->place;
+}
+
+static inline bool dlocki_is_dear(const dlocki_link *link)
+{
+    return link->session.worth != DLOCKI_WORTH_CHEAP;
+}
+
+/* Will the link's sockets be dear once they are connected? */
+static bool dlocki_needs_tls(const dlocki_link *link)
+{
+    const dlocki_node *node = link->node;
+    return (node->url->is_tls || node->factory->kernel->shake != NULL) && !link->skips_tls;
+}
+
+static inline bool dlocki_is_secure(const dlocki_link *link)
+{
+    return link->session.worth >= DLOCKI_WORTH_SECURE;
+}
+
 /* --- the legal combinations */
 
 /* Runs after every change. An inbox can become STALE while it is still connecting. */
@@ -159,6 +191,8 @@ static inline void dlocki_state_check(const dlocki_link *link)
     DLOCK_ASSERT(!dlocki_is_unlisted(link) || !dlocki_is_unconfirmed(link));
     DLOCK_ASSERT(!dlocki_has_doubt(link, DLOCKI_UNLISTED | DLOCKI_MOVED) ||
                  connection->missing_until != 0);
+    DLOCK_ASSERT(!dlocki_is_up(link) || link->session.worth != DLOCKI_WORTH_SHAKING);
+    DLOCK_ASSERT(link->session.late_replies == 0 || link->parks || !dlocki_is_up(link));
     (void)connection;
 }
 
@@ -223,6 +257,7 @@ static void dlocki_state_hang_up(dlocki_link *link)
 {
     link->needs_ping = link->needs_ping || (dlocki_is_barred(link) && dlocki_is_command_link(link));
     link->state = DLOCKI_LINK_DOWN;
+    memset(&link->session, 0, sizeof link->session);
 }
 
 static void dlocki_state_forget(dlocki_link *link)
@@ -251,6 +286,29 @@ static inline void dlocki_proof_raise(dlocki_link *link, int proof)
     DLOCK_ASSERT(proof >= link->connection.proof);
     link->connection.proof = proof;
     dlocki_state_check(link);
+}
+
+static void dlocki_worth_raise(dlocki_link *link, int worth)
+{
+    DLOCK_ASSERT(worth >= link->session.worth);
+    link->session.worth = worth;
+}
+
+/* The greeting is about to log in. False: the socket has done so before it was parked. */
+static bool dlocki_login_begin(dlocki_link *link)
+{
+    bool is_first = link->session.worth != DLOCKI_WORTH_LOGGED_IN;
+    if (dlocki_is_dear(link)) {
+        dlocki_worth_raise(link, DLOCKI_WORTH_LOGGED_IN);
+    }
+    return is_first;
+}
+
+static void dlocki_session_resume(dlocki_link *link, const dlocki_session *parked)
+{
+    DLOCK_ASSERT(link->state == DLOCKI_LINK_DOWN && parked->worth != DLOCKI_WORTH_CHEAP);
+    link->session = *parked;
+    link->session.is_resumed = true;
 }
 
 static void dlocki_doubts_add(dlocki_link *link, unsigned doubts)

@@ -148,6 +148,7 @@ static void dlocki_scout_conclude(dlocki_scout *scout)
 
     dlock_error why;
     dlocki_say_ok(&why);
+    dlocki_parking_settle(&scout->link);
     scout->finding = dlocki_scout_identify(scout->link.node, scout->replies);
     dlocki_link_replace(&scout->link, &why);
 }

@@ -62,7 +62,7 @@ enum dlocki_naming {
 #define DLOCKI_SUSPECT 16u     /* it is unconfirmed, and has not known our lock              */
 #define DLOCKI_UNCONFIRMED (DLOCKI_REMEMBERED | DLOCKI_HEARSAY)
 
-/* net/link_state.h explains these three, and tests for ranges: keep the order. */
+/* net/link_state.h explains these four, and tests for ranges: keep the order. */
 enum dlocki_link_state {
     DLOCKI_LINK_DOWN,
     DLOCKI_LINK_CONNECTING,
@@ -84,6 +84,27 @@ enum dlocki_proof {
     DLOCKI_PROOF_PONG,         /* the lone PING of a node that `probes` has its reply        */
     DLOCKI_PROOF_LOCK          /* a command about a lock has got a valid reply               */
 };
+
+enum dlocki_worth {
+    DLOCKI_WORTH_CHEAP,
+    DLOCKI_WORTH_SHAKING,
+    DLOCKI_WORTH_SECURE,
+    DLOCKI_WORTH_LOGGED_IN
+};
+
+/* What stays with a socket when it is parked: see net/parking.h. All zero is a new socket. */
+typedef struct dlocki_session {
+    int worth;                 /* enum dlocki_worth                                         */
+    int late_replies;          /* the server owes these to a connection that has timed out  */
+    int late_logins;           /* the first of them, which are for AUTH and SELECT          */
+    int64_t silent_since;      /* not kept up to date while the link is up                  */
+    bool has_asks;             /* among the late commands                                   */
+    bool was_idle;             /* before them, so a proxy may have forgotten it             */
+    bool is_given_up;          /* it is not to be resumed                                   */
+    bool is_resumed;
+    bool was_ready;            /* when it was resumed, and perhaps long before              */
+    bool awaits_bytes;         /* connecting goes on when the socket is readable            */
+} dlocki_session;
 
 /* What ends with a link's connection. All zero is a new one. */
 typedef struct dlocki_connection {
@@ -124,6 +145,9 @@ typedef struct dlocki_link {
     bool needs_ping;           /* old commands may still run: the next connection pings     */
     bool info_unsafe;          /* a connection was closed on INFO, as some proxies do   */
     bool aborts;               /* reset on close, so that undelivered bytes never arrive    */
+    bool parks;                /* park on close                                             */
+    int given_up;              /* parked sockets in this outage: see net/patience.h         */
+    int64_t parked_at;         /* the last one                                              */
     int rebuffs;               /* inbox: consecutive connections that got no subscription   */
     int strays;                /* inbox: consecutive connections to the wrong server        */
     int64_t stray_until;       /* inbox: earliest time to replace such a connection         */
@@ -140,6 +164,7 @@ typedef struct dlocki_link {
     int64_t used_at;
     int64_t heard_at;
     int64_t worked_at;         /* when the last command that has a reply was sent           */
+    int64_t longest_pause_ms;  /* between two such commands on one connection               */
     int64_t last_ms;           /* the last round-trip time                                  */
     int64_t trip_ms;           /* the shorter of the last two                               */
     int64_t login_ms;          /* the round trip of the last handshake on trial             */
@@ -152,6 +177,8 @@ typedef struct dlocki_link {
     bool tls_reads;            /* OpenSSL must read before it can write                     */
     bool tls_writes;           /* OpenSSL must write before it can read                     */
     dlocki_connection connection;
+    dlocki_session session;
+    redisReader *late_reader;  /* of a resumed socket, until the link is up; or NULL        */
     redisReader *reader;
     dlocki_reply reply;
     dlock_error refusal;

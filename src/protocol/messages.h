@@ -61,6 +61,12 @@ static void dlocki_judge_payload(const char *text, size_t length, dlocki_message
     }
 }
 
+/* Has a client published this? No reply to a subscriber's command is an array of three strings. */
+static bool dlocki_is_publication(const dlocki_reply *reply)
+{
+    return reply->type == REDIS_REPLY_ARRAY && reply->count == 3 && reply->texts == 7u;
+}
+
 /* Decodes what the inbox has received. `id` is the factory's 16 digits. */
 static dlocki_message dlocki_judge_inbox(const dlocki_reply *reply, const char *id)
 {

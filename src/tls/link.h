@@ -182,7 +182,25 @@ static int dlocki_tls_shake(dlocki_link *link)
     return shaken > 0 ? 0 : shaken == -EAGAIN ? EAGAIN : EPROTO;
 }
 
-/* `polite`: sends close_notify, without waiting for the server's. */
+static uint64_t dlocki_tls_bytes_read(const dlocki_link *link)
+{
+    bool has_tls = link->tls != NULL && dlocki_tls_usable();
+    return has_tls ? BIO_number_read(SSL_get_rbio((const SSL *)link->tls)) : 0;
+}
+
+/* `polite`: sends close_notify, without waiting for the server's. Accepts NULL. */
+static void dlocki_tls_free(void *tls, bool polite)
+{
+    if (tls == NULL || !dlocki_tls_usable()) {
+        return;
+    }
+    if (polite) {
+        (void)SSL_shutdown((SSL *)tls);
+    }
+    SSL_free((SSL *)tls);
+    ERR_clear_error();
+}
+
 static void dlocki_tls_end(dlocki_link *link, bool polite)
 {
     SSL *tls = (SSL *)link->tls;
@@ -192,14 +210,7 @@ static void dlocki_tls_end(dlocki_link *link, bool polite)
     link->tls_writes = false;
     link->tls_ended = false;
     link->tls_errno = 0;
-    if (tls == NULL || !dlocki_tls_usable()) {
-        return;
-    }
-    if (polite) {
-        (void)SSL_shutdown(tls);
-    }
-    SSL_free(tls);
-    ERR_clear_error();
+    dlocki_tls_free(tls, polite);
 }
 
 /* Sends one record at a time. A record that was sent in part is retried with the same length:

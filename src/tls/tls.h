@@ -19,6 +19,8 @@ static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dl
 
 #define dlocki_tls_close(factory) ((void)(factory))
 #define dlocki_tls_shake(link) ((void)(link), 0)
+#define dlocki_tls_bytes_read(link) ((void)(link), 0u)
+#define dlocki_tls_free(tls, polite) ((void)(tls))
 #define dlocki_tls_end(link, polite) ((void)(link), (void)(polite))
 #define dlocki_tls_send(link, bytes, count) 0
 #define dlocki_tls_receive(link, bytes, count) 0

@@ -38,6 +38,7 @@ static void dlocki_close_fd(void *context, int fd)
 typedef dlocki_windows dlocki_context;
 #define DLOCKI_WAKES_LAG true
 #define dlocki_timer_open NULL
+#define dlocki_is_unheard NULL
 #define dlocki_end NULL   /* these four are for fork() */
 #define dlocki_mark_open NULL
 #define dlocki_mark_close NULL

@@ -75,6 +75,7 @@ static bool dlocki_sentinel_reply(dlocki_link *link, const dlocki_flight *flight
     } else if (flight->kind != DLOCKI_COMMAND_SEEK) {
         if (flight->kind == DLOCKI_COMMAND_SUBSCRIBE) {
             link->failures = 0;
+            dlocki_parking_settle(link);
         }
         return true;
     } else if (link->reply.type == REDIS_REPLY_NIL) {
@@ -147,17 +148,24 @@ static void dlocki_sentinel_announcement(dlocki_link *link)
     }
 }
 
+/* Each channel is confirmed separately: only the last of a SUBSCRIBE counts as its reply. */
+static bool dlocki_is_sentinel_message(const dlocki_reply *reply)
+{
+    bool listed = reply->type == REDIS_REPLY_ARRAY && reply->count == 3;
+    return dlocki_is_publication(reply) ||
+           (listed && (strcmp(reply->parts[0], "unsubscribe") == 0 || reply->values[2] == 1));
+}
+
 /* Handles one whole reply or message of a sentinel. */
 static void dlocki_on_sentinel_reply(dlocki_link *link)
 {
     const dlocki_reply *reply = &link->reply;
-    bool listed = reply->type == REDIS_REPLY_ARRAY && reply->count == 3;
     dlock_error why;
     link->heard_at = link->node->factory->now;
-    if (listed && reply->texts == 7u) {
+    if (dlocki_is_publication(reply)) {
         dlocki_sentinel_announcement(link);
-    } else if (listed && (strcmp(reply->parts[0], "unsubscribe") == 0 || reply->values[2] == 1)) {
-        return;   /* each channel is confirmed separately: only the last of a command counts */
+    } else if (dlocki_is_sentinel_message(reply)) {
+        return;
     } else if (link->connection.flight_count == 0) {
         dlocki_link_reject(link);
     } else if (dlocki_sentinel_reply(link, dlocki_flight_at(link, 0), &why)) {
@@ -440,10 +448,11 @@ static void dlocki_sentinels_watch(dlocki_node *node)
 }
 
 static const dlocki_purpose dlocki_for_sentinel = {
-    "sentinel",                /* noun  */
-    dlocki_sentinels_greet,    /* greet */
-    dlocki_on_sentinel_reply,  /* hear  */
-    dlocki_on_sentinel_end,    /* lose  */
+    "sentinel",                  /* noun       */
+    dlocki_sentinels_greet,      /* greet      */
+    dlocki_on_sentinel_reply,    /* hear       */
+    dlocki_on_sentinel_end,      /* lose       */
+    dlocki_is_sentinel_message,  /* is_message */
 };
 
 static const dlocki_topology dlocki_with_sentinels = {

@@ -86,10 +86,15 @@ static void dlocki_sentinels_greet(dlocki_link *link)
 {
     const char *username = link->node->sentinels->username;
     const char *password = link->node->sentinels->password;
-    if (username[0] != 0 || password[0] != 0) {
-        dlocki_put_auth(link, username, strlen(username), password, strlen(password));
+    if (dlocki_login_begin(link)) {
+        if (username[0] != 0 || password[0] != 0) {
+            dlocki_put_auth(link, username, strlen(username), password, strlen(password));
+        }
+        dlocki_put_question(link);
+    } else {
+        dlocki_sentinel_of(link)->reused |= link->session.was_ready;
+        dlocki_put_question_again(link);
     }
-    dlocki_put_question(link);
 
     dlocki_sentinel_of(link)->address = *dlocki_link_address(link);
     link->node->sentinels->is_outdated = true;

@@ -1,0 +1,213 @@
+/* Keeps the sockets of connections that have timed out, and are dear to replace.
+ *
+ * A TLS handshake costs a server as much as a hundred commands. If each client replaced a slow
+ * connection, the server would only get slower. So such a connection ends as any other, for the
+ * calls and for the set-up, but its socket is parked. It is not polled. When its link next dials
+ * the same address, net/resume.h takes it in place of a new one. */
+#pragma once
+#include "base/config.h"
+#include "factory/factory.h"
+#include "factory/resources.h"
+#include "factory/calls.h"
+#include "tls/tls.h"
+#include "net/link_state.h"
+#include "net/addresses.h"
+
+typedef struct dlocki_parked {
+    dlocki_link *link;         /* NULL: the entry is free                               */
+    dlocki_place place;        /* the server that the certificate and the login are for */
+    dlocki_address address;
+    int fd;
+    void *tls;
+    dlocki_session session;
+} dlocki_parked;
+
+typedef struct dlocki_parking {
+    dlocki_parked all[DLOCKI_PARKED_MAX];
+} dlocki_parking;
+
+/* Declares `name`, and walks all entries, also the free ones. */
+#define DLOCKI_EACH_PARKED(name, factory) \
+    for (dlocki_parked *name = (factory)->parking != NULL ? (factory)->parking->all : NULL; \
+         (name) != NULL && (name) < (factory)->parking->all + DLOCKI_PARKED_MAX; (name)++)
+
+/* --- which sockets are parked */
+
+/* The host of a slow server still acknowledges what we send. If the system cannot tell, a dead path
+ * is treated as a slow server, which net/patience.h limits. */
+static bool dlocki_path_is_dead(const dlock_factory *factory, int fd)
+{
+    return factory->kernel->is_unheard != NULL && factory->kernel->is_unheard(factory->context, fd);
+}
+
+static bool dlocki_session_has_expired(const dlock_factory *factory, const dlocki_session *session)
+{
+    return factory->now - session->silent_since >= DLOCKI_PARKED_MS;
+}
+
+static bool dlocki_is_between_replies(const redisReader *reader)
+{
+    return reader == NULL || (reader->ridx == -1 && reader->pos == reader->len);
+}
+
+/* Late replies are skipped by their number, so no command and no reply may be half way. */
+static bool dlocki_link_is_at_rest(const dlocki_link *link)
+{
+    return link->out.from == link->out.to && !link->tls_writes &&
+           dlocki_is_between_replies(link->reader) && dlocki_is_between_replies(link->late_reader);
+}
+
+/* The replies to the link's flights will come late, if at all. */
+static void dlocki_session_owe(dlocki_link *link)
+{
+    dlocki_session *session = &link->session;
+    for (int i = 0; i < link->connection.flight_count; i++) {
+        int kind = dlocki_flight_at(link, i)->kind;
+        session->late_replies++;
+        session->late_logins += kind == DLOCKI_COMMAND_AUTH || kind == DLOCKI_COMMAND_SELECT;
+    }
+}
+
+/* Decides whether the end of this connection parks its socket. */
+static bool dlocki_parking_plan(dlocki_link *link)
+{
+    const dlock_factory *factory = link->node->factory;
+    link->parks = dlocki_is_dear(link) && !dlocki_is_doomed(link) && dlocki_link_is_at_rest(link) &&
+                  !dlocki_path_is_dead(factory, link->fd);
+    return link->parks;
+}
+
+/* --- the table */
+
+/* Few factories ever need the table, so it is allocated on first use. NULL: there is no room. */
+static dlocki_parked *dlocki_parking_room(dlock_factory *factory)
+{
+    if (factory->parking == NULL) {
+        factory->parking = (dlocki_parking *)dlocki_allocate(factory, sizeof(dlocki_parking));
+    }
+
+    DLOCKI_EACH_PARKED (parked, factory) {
+        if (parked->link == NULL) {
+            return parked;
+        }
+    }
+    return NULL;
+}
+
+/* Moves the link's socket into the table, if that has room. A child that is forked meanwhile must
+ * not find the socket in both places. */
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_socket_park(dlocki_link *link)
+{
+    dlock_factory *factory = link->node->factory;
+    dlocki_parked *parked = dlocki_parking_room(factory);
+    if (parked == NULL) {
+        return;
+    }
+
+    parked->place = *link->place;
+    parked->address = *dlocki_link_address(link);
+    parked->fd = link->fd;
+    parked->tls = link->tls;
+    parked->session = link->session;
+    parked->session.has_asks = link->session.has_asks || link->aborts;
+
+    link->fd = -1;
+    link->tls = NULL;
+    dlocki_fork_fence();
+    parked->link = link;
+    factory->parked_count++;
+
+    bool is_new_outage = factory->now - link->parked_at >= DLOCKI_PARKED_MS;
+    link->given_up = is_new_outage ? 0 : link->given_up;
+    link->parked_at = factory->now;
+}
+
+/* The socket that the link may resume at this address; NULL: none. */
+static dlocki_parked *dlocki_parked_find(const dlocki_link *link, const dlocki_address *address)
+{
+    DLOCKI_EACH_PARKED (parked, link->node->factory) {
+        if (parked->link == link && !parked->session.is_given_up &&
+            dlocki_is_address(&parked->address, address) &&
+            dlocki_is_place(&parked->place, link->place)) {
+            return parked;
+        }
+    }
+    return NULL;
+}
+
+static void dlocki_parked_remove(dlocki_parked *parked)
+{
+    parked->link->node->factory->parked_count--;
+    parked->link = NULL;
+    dlocki_fork_fence();
+}
+
+/* --- closing them */
+
+/* An ask or a handshake that has yet to arrive must never do so. An ask that has arrived is
+ * followed by its undo, which a reset would keep the server from reading. */
+static bool dlocki_session_needs_reset(const dlock_factory *factory, const dlocki_session *session,
+                                       int fd)
+{
+    bool is_unwanted = session->has_asks || session->worth == DLOCKI_WORTH_SHAKING;
+    return is_unwanted && !factory->forked &&
+           (factory->kernel->is_unheard == NULL || dlocki_path_is_dead(factory, fd));
+}
+
+static void dlocki_parked_close(dlocki_parked *parked)
+{
+    dlock_factory *factory = parked->link->node->factory;
+    dlocki_parked_remove(parked);
+
+    dlocki_tls_free(parked->tls, false);
+    dlocki_socket_close(factory, parked->fd,
+                        dlocki_session_needs_reset(factory, &parked->session, parked->fd));
+}
+
+static void dlocki_parking_clear(const dlocki_link *link)
+{
+    DLOCKI_EACH_PARKED (parked, link->node->factory) {
+        if (parked->link == link) {
+            dlocki_parked_close(parked);
+        }
+    }
+}
+
+/* The link works, so its other sockets are needless. If a new socket has worked at once, the server
+ * is not overloaded, and the fault of the old one has probably hit the inbox too. */
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_parking_settle(dlocki_link *link)
+{
+    dlocki_parking_clear(link);
+    if (link->session.is_resumed) {
+        return;
+    }
+
+    link->given_up = 0;
+    if (dlocki_is_command_link(link)) {
+        dlocki_parking_clear(&link->node->inbox);
+    }
+}
+
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_parking_expire(dlock_factory *factory)
+{
+    DLOCKI_EACH_PARKED (parked, factory) {
+        if (parked->link != NULL && dlocki_session_has_expired(factory, &parked->session)) {
+            dlocki_parked_close(parked);
+        }
+    }
+}
+
+/* `leaks`: this is a forked child, in which OpenSSL's state may be half written. */
+static void dlocki_parking_close(dlock_factory *factory, bool leaks)
+{
+    DLOCKI_EACH_PARKED (parked, factory) {
+        if (parked->link != NULL) {
+            parked->tls = leaks ? NULL : parked->tls;
+            dlocki_parked_close(parked);
+        }
+    }
+
+    dlocki_parking *parking = factory->parking;
+    factory->parking = NULL;
+    dlocki_deallocate(factory, parking, sizeof *parking);
+}

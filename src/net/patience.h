@@ -1,0 +1,134 @@
+/* Decides for how long a link prefers a silent parked socket to a new one.
+ *
+ * A new connection cannot help if the server is slow. It can if a proxy has lost its server, or has
+ * forgotten the connection, and the two look the same. So a link does give a silent socket up, but
+ * it waits longer each time. With the default timeouts:
+ *
+ *   what needs the link                  the 1st socket   2nd    3rd    4th    later ones
+ *   a lease in its last 3.5 s, a close   at once, and so are all others
+ *   a call that is short of time         at once          5 s    10 s   20 s   30 s
+ *   anything else                        after 20 s       30 s   30 s   30 s   30 s
+ *
+ * The first row ends with the lease. So the longer an outage lasts, the less work is abandoned. A
+ * socket that answers late shows that the server is slow, and counts as the first. The count starts
+ * again when a new socket works at once, or after 30 s without a timeout. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "machine/phases.h"
+#include "machine/rules.h"
+#include "factory/factory.h"
+#include "factory/lists.h"
+#include "net/link_state.h"
+
+/* The rows of that table, from the last to the first. */
+enum dlocki_haste { DLOCKI_HASTE_NONE, DLOCKI_HASTE_CALL, DLOCKI_HASTE_LAST_CHANCE };
+
+/* With less time than this, a later dial may be too late for a reply. */
+static int64_t dlocki_last_chance_ms(const dlock_factory *factory)
+{
+    return factory->connect_timeout_ms + factory->reply_timeout_ms + DLOCKI_PAUSE_MAX_MS;
+}
+
+/* Does the program want to keep a lease that is about to end? If it extends the lease itself, any
+ * extend in the second half may be its last. */
+static bool dlocki_lease_is_ending(const dlocki_record *lock)
+{
+    const dlocki_record *whole = lock->_whole;
+    int64_t now = lock->_factory->now;
+    bool is_stored = DLOCKI_HOLDS(lock->_phase) && lock->_phase != DLOCKI_PHASE_DEGRADED;
+    if (!is_stored || now >= lock->_valid_until || now >= whole->_valid_until) {
+        return false;
+    }
+
+    int64_t left_ms = whole->_valid_until - now;
+    bool is_short = left_ms < dlocki_last_chance_ms(lock->_factory);
+    if (dlocki_renews_at(whole, now)) {
+        return is_short;
+    }
+    return whole->_phase == DLOCKI_PHASE_EXTEND && (is_short || left_ms < whole->_lease_ms / 2);
+}
+
+/* A proxy may forget a connection after a certain idle time, and still acknowledge our bytes. A
+ * short pause like those that the link has survived is not to blame. */
+static bool dlocki_pause_is_suspect(const dlocki_link *link, int64_t pause_ms)
+{
+    int64_t usual_ms = dlocki_least(link->longest_pause_ms, DLOCKI_LONG_PAUSE_MS / 2);
+    return pause_ms >= dlocki_most(2 * usual_ms, DLOCKI_IDLE_MS);
+}
+
+/* The single attempt that has met the silence leaves a new socket to the next call. Otherwise the
+ * handshakes after a short stall would delay further callers, until all have replaced theirs. */
+static bool dlocki_call_is_short_of_time(const dlocki_link *link, const dlocki_record *lock)
+{
+    const dlocki_record *call = lock->_whole;
+    const dlock_factory *factory = lock->_factory;
+    bool ends_soon = call->_deadline < dlocki_plus(factory->now, dlocki_last_chance_ms(factory));
+    if (!DLOCKI_ACQUIRES(call->_phase)) {
+        return dlocki_phases[call->_phase].listing == DLOCKI_IN_PENDING && ends_soon;
+    }
+
+    bool is_in_line = lock->_refused_us != 0;
+    if (link->session.was_idle && !is_in_line) {
+        return true;
+    }
+    if (!dlocki_may_retry(call)) {
+        return call->_began_at > link->session.silent_since;
+    }
+    return ends_soon || dlocki_is_counted(call);
+}
+
+static int dlocki_lock_haste(const dlocki_link *link, const dlocki_record *lock)
+{
+    if (lock->_home != link->node || lock->_whole == NULL) {
+        return DLOCKI_HASTE_NONE;
+    }
+    if (dlocki_lease_is_ending(lock)) {
+        return DLOCKI_HASTE_LAST_CHANCE;
+    }
+    return dlocki_call_is_short_of_time(link, lock) ? DLOCKI_HASTE_CALL : DLOCKI_HASTE_NONE;
+}
+
+/* Commands wait for their own link, and for the sentinels while the master is unknown. */
+static int dlocki_link_haste(const dlocki_link *link)
+{
+    const dlock_factory *factory = link->node->factory;
+    bool seeks_master = !dlocki_is_server_link(link) && !link->node->is_found;
+    if (!dlocki_is_command_link(link) && !seeks_master) {
+        return DLOCKI_HASTE_NONE;
+    }
+
+    const dlocki_list *lists[2] = {&factory->handles.held, &factory->handles.pending};
+    int haste = factory->closing ? DLOCKI_HASTE_LAST_CHANCE : DLOCKI_HASTE_NONE;
+    for (int i = 0; i < 2; i++) {
+        DLOCKI_EACH_LOCK (lock, _in_phase, lists[i]->first) {
+            haste = (int)dlocki_most(haste, dlocki_lock_haste(link, lock));
+        }
+    }
+    return haste;
+}
+
+static bool dlocki_patience_is_over(const dlocki_link *link, int haste)
+{
+    int step = link->given_up + (haste == DLOCKI_HASTE_NONE ? 3 : 0);
+    if (haste == DLOCKI_HASTE_LAST_CHANCE || step == 0) {
+        return true;
+    }
+
+    int64_t silent_ms = link->node->factory->now - link->session.silent_since;
+    return silent_ms >= dlocki_backoff_ms(DLOCKI_PATIENCE_MS, DLOCKI_PARKED_MS, step);
+}
+
+/* Has a call begun since the command link resumed its socket, and would it have dialled? */
+static bool dlocki_newcomer_is_impatient(const dlocki_link *link)
+{
+    for (int i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
+        dlocki_item *last = link->node->unsent[i].last;
+        const dlocki_record *lock = last != NULL ? DLOCKI_LOCK(last, _in_unsent) : NULL;
+        if (lock != NULL && lock->_arrival > link->opened_for &&
+            dlocki_patience_is_over(link, dlocki_lock_haste(link, lock))) {
+            return true;
+        }
+    }
+    return false;
+}
