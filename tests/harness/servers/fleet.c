@@ -227,7 +227,8 @@ static bool is_ready(struct fleet *fleet)
 static bool start_all(struct fleet *fleet)
 {
     bool good = site_open(&fleet->site, fleet->members, FLEET_MEMBERS, fleet->why) &&
-                (!fleet->plan.tls || site_secure(&fleet->site, fleet->authority, fleet->why));
+                (!fleet->plan.tls ||
+                 site_secure(&fleet->site, fleet->plan.rsa, fleet->authority, fleet->why));
     for (int i = 0; i < FLEET_MEMBERS && good; i++) {
         fleet->members[i].under = i < FLEET_SERVERS ? fleet->plan.under : NULL;
         good = tell(fleet, &fleet->members[i]) && member_begin(fleet, &fleet->members[i]);

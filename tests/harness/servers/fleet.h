@@ -21,6 +21,7 @@ enum {
 
 struct fleet_plan {
     bool tls;                       /* `authority` signed the certificate of all                  */
+    bool rsa;                       /* its key is RSA-2048 instead of P-256                       */
     const char *password;           /* of the servers, in plain letters; NULL = none              */
     const char *sentinel_password;  /* of the sentinels                                           */
     int down_after_ms;              /* so long silent is dead, for a sentinel; 0 = 2000           */

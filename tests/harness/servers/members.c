@@ -73,19 +73,20 @@ static bool make_directory(struct site *site, char *why)
     return site->caretaker > 0 || site_fail(why, "no process: %s", strerror(errno));
 }
 
-bool site_secure(struct site *site, char authority[MEMBER_PATH_MAX], char *why)
+bool site_secure(struct site *site, bool rsa, char authority[MEMBER_PATH_MAX], char *why)
 {
     static const char script[] =
         "cd '%s' && exec >openssl.log 2>&1 && "
-        "key='-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes' && "
+        "key='-newkey %s -nodes' && "
         "openssl req -x509 $key -keyout ca.key -out ca.crt -days 2 -subj /CN=authority && "
         "openssl req $key -keyout key -out request -subj /CN=localhost && "
         "echo subjectAltName=DNS:localhost,IP:127.0.0.1 >names && "
         "openssl x509 -req -in request -CA ca.crt -CAkey ca.key -CAcreateserial -days 2 "
         "-extfile names -out crt";
-    char command[sizeof script + MEMBER_PATH_MAX];
+    static const char curve[] = "ec -pkeyopt ec_paramgen_curve:P-256";
+    char command[sizeof script + MEMBER_PATH_MAX + sizeof curve];
     site->tls = true;
-    snprintf(command, sizeof command, script, site->directory);
+    snprintf(command, sizeof command, script, site->directory, rsa ? "rsa:2048" : curve);
     snprintf(authority, MEMBER_PATH_MAX, "%.80s/ca.crt", site->directory);
     return system(command) == 0 || site_fail(why, "openssl made no certificates");
 }

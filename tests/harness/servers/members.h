@@ -50,8 +50,9 @@ __attribute__((format(printf, 2, 3))) bool site_fail(char *why, const char *form
 /* Makes the directory, and gives each member its port and paths. `site` must be all zero. */
 bool site_open(struct site *site, struct member *members, int count, char *why);
 
-/* Makes one certificate for all members, and writes the path of the authority's certificate. */
-bool site_secure(struct site *site, char authority[MEMBER_PATH_MAX], char *why);
+/* Makes one certificate for all members, and writes the path of the authority's certificate. The
+ * keys are RSA-2048, or else on P-256. */
+bool site_secure(struct site *site, bool rsa, char authority[MEMBER_PATH_MAX], char *why);
 
 /* Kills the members and removes the directory. */
 void site_close(struct site *site, struct member *members, int count);

@@ -393,7 +393,7 @@ bool nodes_open(struct nodes *nodes, const struct nodes_plan *plan)
     nodes->plan = *plan;
     nodes->count = plan->servers + plan->masters * (1 + plan->replicas);
     bool good = site_open(&nodes->site, nodes->members, nodes->count, nodes->why) &&
-                (!plan->tls || site_secure(&nodes->site, nodes->authority, nodes->why));
+                (!plan->tls || site_secure(&nodes->site, plan->rsa, nodes->authority, nodes->why));
     for (int i = 0; i < nodes->count && good; i++) {
         nodes->members[i].under = plan->under != NULL ? plan->under[i] : NULL;
         good = configure(nodes, i) && nodes_begin(nodes, i);

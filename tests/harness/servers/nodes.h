@@ -19,6 +19,7 @@ struct nodes_plan {
     int replicas;           /* for each master; node i starts as a replica of node i % masters    */
     int servers;            /* instead of both: the number of independent servers                 */
     bool tls;               /* `authority` signed the certificate of all nodes                    */
+    bool rsa;               /* its key is RSA-2048 instead of P-256                               */
     const char *password;   /* of the default user and of MEMBER_USER; NULL = none                */
     bool durable;           /* a node that is killed keeps all writes that it acknowledged        */
     int node_timeout_ms;    /* the silence after which a cluster fails over; 0 = 60000            */
