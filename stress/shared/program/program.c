@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <getopt.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -20,6 +21,20 @@ enum { HELP = 256, FIRST_SETTING };
 const char *program_name(void)
 {
     return program_invocation_short_name;
+}
+
+/* The library is beside this program in build/, and in ../lib/dlock once it is installed. */
+bool find_library(const char *name, char path[PATH_MAX])
+{
+    char program[PATH_MAX - 64] = "";   /* leaves room for the library's name */
+    (void)!readlink("/proc/self/exe", program, sizeof program - 1);
+    const char *folder = dirname(program);
+
+    (void)snprintf(path, PATH_MAX, "%s/%s", folder, name);
+    if (access(path, R_OK) != 0) {
+        (void)snprintf(path, PATH_MAX, "%s/../lib/dlock/%s", folder, name);
+    }
+    return access(path, R_OK) == 0;
 }
 
 enum { COMPLAINTS_MAX = 16, COMPLAINT_BYTES = 1024 };

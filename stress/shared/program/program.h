@@ -2,6 +2,7 @@
 #ifndef PROGRAM_H
 #define PROGRAM_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -27,6 +28,10 @@ bool read_options(int argc, char **argv, const struct setting *settings, const c
 
 /* The name by which the program was called, without its directory. */
 const char *program_name(void);
+
+/* Writes the path of a library that comes with the program, for its servers to preload. Returns
+ * false, with errno, if it cannot be read. */
+bool find_library(const char *name, char path[PATH_MAX]);
 
 /* One line to stderr, behind the program's name. */
 __attribute__((format(printf, 1, 2))) void complain(const char *format, ...);

@@ -1,24 +1,16 @@
 #include "stress/shared/servers/wall_clock.h"
 
+#include "stress/shared/program/program.h"
+
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <sys/time.h>
 #include <unistd.h>
 
-/* The library is beside this program in build/, and in ../lib/dlock once it is installed. */
 bool wall_clock_find(char library[PATH_MAX])
 {
-    char program[PATH_MAX - 32] = "";   /* leaves room for the library's name */
-    (void)!readlink("/proc/self/exe", program, sizeof program - 1);
-    const char *folder = dirname(program);
-
-    (void)snprintf(library, PATH_MAX, "%s/any-clock.so", folder);
-    if (access(library, R_OK) != 0) {
-        (void)snprintf(library, PATH_MAX, "%s/../lib/dlock/any-clock.so", folder);
-    }
-    return access(library, R_OK) == 0;
+    return find_library("any-clock.so", library);
 }
 
 /* The library is loaded through a link, because LD_PRELOAD cannot name a path with spaces. */
