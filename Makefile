@@ -27,8 +27,8 @@ MAKEFILE_PARTS := tools/make/programs.mk tools/make/library.mk tools/make/python
 # The targets, in the groups and the order of `make help`. Each has its text after ## in its rule.
 GROUPS := Start Stress_and_fuzz Test Measure Change_dlock Package
 Start := demo test install stress fuzz
-Stress_and_fuzz := stress-any stress-network stress-peers stress-power install-stress sim \
-    fuzz-replay fuzz-coverage fuzz-power fuzz-draw
+Stress_and_fuzz := stress-any stress-network stress-fleet stress-peers stress-power \
+    install-stress sim fuzz-replay fuzz-coverage fuzz-power fuzz-draw
 Test := check test-all test-rest test-cxx test-programs test-python test-windows asan tsan \
     matrix mutants coverage
 Measure := bench bench-quick bench-peers

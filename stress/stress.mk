@@ -29,16 +29,27 @@ $(call PROGRAM,any-dlock,stress/any/workers/dlock.c)
 $(CONFIGURATIONS:%=build/%/any): build/%/any: | build/%/any-clock.so
 $(CONFIGURATIONS:%=build/%/mutex): build/%/mutex: | build/%/any-clock.so
 # redis-server loads it, so it gets no sanitizer.
-CLOCK_FLAGS := -std=gnu11 -Wall -Wextra -O2 -shared -fPIC
+PRELOAD_FLAGS := -std=gnu11 -Wall -Wextra -O2 -shared -fPIC
 build/%/any-clock.so: stress/any/preload/clock.c | deps
 	@mkdir -p $(@D); echo '  CC   $@'
-	$(Q)$(CC) $(CLOCK_FLAGS) $(FATAL) -o $@ $<
+	$(Q)$(CC) $(PRELOAD_FLAGS) $(FATAL) -o $@ $<
 
 # The command goes through the environment, so that it can contain quotes and dollar signs.
 $(call TARGET,stress-any,build/release/any)
 stress-any: export ANY_LOCK := $(value LOCK)
 stress-any:  ## test any lock, in any language: LOCK='./my-worker' (STRESS_FLAGS)
 	@build/release/any --lock "$$ANY_LOCK" $(call KEEPING_URLS,$(STRESS_FLAGS))
+
+$(call PROGRAM,fleet,$(call C_IN,stress/fleet), \
+    stress-shared sentinel-servers node-servers $(NEEDS_redis) $(NEEDS_certificates))
+$(CONFIGURATIONS:%=build/%/fleet): build/%/fleet: | build/%/fleet-meter.so
+# It is not linked with OpenSSL, because it must use the server's copy.
+build/%/fleet-meter.so: stress/fleet/preload/handshakes.c stress/fleet/meter.h | deps
+	@mkdir -p $(@D); echo '  CC   $@'
+	$(Q)$(CC) $(PRELOAD_FLAGS) -I. $(FATAL) -Wl,-z,lazy -o $@ $< -ldl
+$(call TARGET,stress-fleet,build/release/fleet)
+stress-fleet:  ## restart and stall TLS servers under many clients (STRESS_FLAGS)
+	@build/release/fleet $(STRESS_FLAGS)
 
 # No test needs these packages, nor those in tools/packages/peers.
 NEEDS_symfony := php=php-cli php:redis=php-redis \

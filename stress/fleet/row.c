@@ -1,0 +1,65 @@
+#include "stress/fleet/row.h"
+
+#include <stdio.h>
+
+const char *const kind_names[] = {"holders", "waiters", "callers", NULL};
+const char *const setup_names[] = {"single", "sentinel", "cluster", "quorum", NULL};
+const char *const outage_names[] = {"restart", "stall", NULL};
+
+static bool is_overload(const struct row *row)
+{
+    return row->clients > USUAL_CLIENTS || row->lease_s < USUAL_LEASE_S;
+}
+
+int row_limit_s(const struct row *row)
+{
+    if (is_overload(row)) {
+        return 90;
+    }
+    if (row->kind == HOLDERS) {
+        return row->lease_s + 10;   /* by then each lock has been renewed or lost */
+    }
+    return row->outage == RESTART ? 30 : 15;
+}
+
+const char *row_miss(const struct row *row, const struct result *result)
+{
+    if (!is_overload(row) && result->lost > 0) {
+        return "lost";
+    }
+    if (result->back_ms < 0) {
+        return "late";
+    }
+
+    /* With several servers, a client also connects to ask them for a new master. */
+    bool limits_waste = !is_overload(row) && row->setup == SINGLE;
+    if (limits_waste && result->wasted >= row->clients) {
+        return "wasted";
+    }
+    return NULL;
+}
+
+void row_print_heading(void)
+{
+    printf("%-37s %5s %6s %9s %5s %14s\n", "", "locks", "calls", "all back", "", "handshakes");
+    printf("%-13s %5s %-9s %-7s %5s %6s %9s %5s %7s %6s  %s\n", "clients", "lease", " set-up",
+           "fault", "lost", "failed", "after", "limit", "all", "wasted", "target");
+}
+
+void row_print(const struct row *row, const struct result *result)
+{
+    char back[32];
+    if (result->back_ms >= 0) {
+        snprintf(back, sizeof back, "%.1f s", result->back_ms / 1000.0);
+    } else {
+        snprintf(back, sizeof back, "only %d%%", 100 * result->back / row->clients);
+    }
+
+    const char *miss = row_miss(row, result);
+    printf("%4d %-8s %3d s  %-8s %-7s ", row->clients, kind_names[row->kind], row->lease_s,
+           setup_names[row->setup], outage_names[row->outage]);
+    printf("%5d %6d %9s %3d s %7d %6d  ", result->lost, result->failed, back, row_limit_s(row),
+           result->handshakes, result->wasted);
+    printf("%s%s\n", miss != NULL ? "MISSED: " : "met", miss != NULL ? miss : "");
+    fflush(stdout);
+}
