@@ -119,6 +119,7 @@ REST_WAITING := $(PYTHON_SUITES) \
     'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
     'tests/examples/test_python.sh build/debug/any build/debug/any-dlock build/debug/dlock' \
     'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \
+    'tests/stress/test_fleet.sh build/debug/fleet' \
     'tests/stress/test_network.sh build/debug/network' \
     'tests/stress/test_network_names.sh build/debug/dlock' \
     'tests/live/neighbours/test_neighbours.sh build/debug/dlock build/debug/neighbour' \
