@@ -22,6 +22,7 @@ enum {
     BROKEN_MAX = 10,   /* lives; then it is given up                 */
     TAIL = 60,         /* lines of the trace of the first of them    */
     NAMED_EVERY = 20, /* seeds; then one more life has moving names */
+    DEAR_EVERY = 19,   /* the same for dear connections              */
     LINE = 256
 };
 
@@ -48,6 +49,7 @@ static struct settings {
     enum kind kind;
     bool mixed;        /* no kind was chosen */
     bool names;
+    bool dear;
     bool trials;
     bool first;
     const char *faults;
@@ -73,6 +75,8 @@ static const char usage[] =
     "  --quorum N      run only lives with a quorum of N servers: 3 or 5\n"
     "  --names         run only lives with names that move; unless a kind is chosen\n"
     "                  too, the seed chooses it\n"
+    "  --dear          run only lives in which connections are dear for the server,\n"
+    "                  as with TLS; it combines with --names and with each kind\n"
     "  --faults LIST   comma-separated faults, \"all\" or \"none\" (default: all)\n"
     "  --first         stop at the first life that breaks a rule, not the tenth\n"
     "  --list-faults   list the faults\n"
@@ -121,6 +125,7 @@ static const struct setting options[] = {
     {"cluster", .given = &settings.wanted[KIND_CLUSTER]},
     {"quorum", .number = &settings.quorum, 1},
     {"names", .given = &settings.names},
+    {"dear", .given = &settings.dear},
     {.name = NULL},
 };
 
@@ -190,6 +195,7 @@ struct life {
     uint64_t seed;
     enum kind kind;
     bool names;
+    bool dear;
 };
 
 static struct run {
@@ -257,26 +263,27 @@ static void show_end(uint64_t seed, enum kind kind)
     (void)fclose(trace);
 }
 
-/* The seed, and the options that give it this life. */
+/* The seed, and the options that give it this life. Without --plain, the seed may choose a kind. */
 static void print_life(const char *before, const struct life *life)
 {
-    bool needs_plain = life->names && life->kind == KIND_PLAIN; /* or the seed would choose */
-    printf("%s %" PRIu64 "%s%s", before, life->seed, life->names ? " --names" : "",
-           needs_plain ? " --plain" : kinds[life->kind].option);
+    bool needs_plain = (life->names || life->dear) && life->kind == KIND_PLAIN;
+    printf("%s %" PRIu64 "%s%s%s", before, life->seed, life->dear ? " --dear" : "",
+           life->names ? " --names" : "", needs_plain ? " --plain" : kinds[life->kind].option);
     if (strcmp(settings.faults, "all") != 0) {
         printf(" --faults %s", settings.faults);
     }
 }
 
-static void live(uint64_t seed, enum kind kind, bool names)
+static void live(uint64_t seed, enum kind kind, bool names, bool dear)
 {
+    run.world->is_dear = dear;
     run.world->names.move = names;
     run.lives++;
     if (world_live(run.world, seed, kind, NULL)) {
         return;
     }
 
-    const struct life life = {seed, kind, names};
+    const struct life life = {seed, kind, names, dear};
     run.broken_lives[run.broken++] = life;
 
     clear_progress();
@@ -291,12 +298,38 @@ static void live(uint64_t seed, enum kind kind, bool names)
 }
 
 /* Lives with a quorum take longest, so they are the rarest. */
-static enum kind named_kind(uint64_t seed)
+static enum kind kind_of(uint64_t seed)
 {
     static const enum kind mix[] = {KIND_PLAIN,    KIND_SENTINELS, KIND_CLUSTER, KIND_PLAIN,
                                     KIND_QUORUM_3, KIND_SENTINELS, KIND_SHARED,  KIND_PLAIN,
                                     KIND_CLUSTER,  KIND_SENTINELS, KIND_QUORUM_5};
     return settings.mixed ? mix[seed % (sizeof mix / sizeof *mix)] : settings.kind;
+}
+
+/* Has no option chosen the lives? */
+static bool runs_all_kinds(void)
+{
+    return settings.mixed && !settings.names && !settings.dear;
+}
+
+static void live_seed(uint64_t seed, int broken_max)
+{
+    if (!runs_all_kinds()) {
+        live(seed, kind_of(seed), settings.names, settings.dear);
+        return;
+    }
+
+    for (enum kind kind = 0; kind < KINDS && run.broken < broken_max; kind++) {
+        if (seed % kinds[kind].every == 0) {
+            live(seed, kind, false, false);
+        }
+    }
+    if (seed % NAMED_EVERY == 0 && run.broken < broken_max) {
+        live(seed, kind_of(seed), true, false);
+    }
+    if (seed % DEAR_EVERY == 0 && run.broken < broken_max) {
+        live(seed, kind_of(seed), seed % 2 == 0, true);
+    }
 }
 
 static void live_all(void)
@@ -312,16 +345,7 @@ static void live_all(void)
         if (settings.seeds < 0 ? now_ms() >= ends_ms : run.next > (uint64_t)settings.seeds) {
             break;
         }
-        for (enum kind kind = 0; kind < KINDS && run.broken < broken_max && !settings.names;
-             kind++) {
-            if (settings.mixed ? run.next % kinds[kind].every == 0 : kind == settings.kind) {
-                live(run.next, kind, false);
-            }
-        }
-        bool has_names = settings.names || (settings.mixed && run.next % NAMED_EVERY == 0);
-        if (has_names && run.broken < broken_max) {
-            live(run.next, named_kind(run.next), true);
-        }
+        live_seed(run.next, broken_max);
         show_progress();
     }
     clear_progress();
@@ -372,6 +396,48 @@ static void print_harm(const struct harm_counts *counts)
            counts->slow_logins, counts->replica_asks);
 }
 
+static void print_dear(const struct dear_counts *counts)
+{
+    printf("handshakes %" PRIu64 ", of which %" PRIu64 " were for clients that had left\n",
+           counts->handshakes, counts->wasted);
+    printf("parked     %" PRIu64 " times, %" PRIu64 " resumed; %" PRIu64
+           " late asks undone; %" PRIu64 " holders met silence\n",
+           counts->parked, counts->resumed, counts->late_asks, counts->silenced_holders);
+
+    printf("stalls     handshakes a minute per client:");
+    for (int i = 0; i < AGES && counts->stall_us[i] > 0; i++) {
+        double rate = (double)counts->stall_handshakes[i] * 60e6 / (double)counts->stall_us[i];
+        printf("%s %.1f from %d s", i > 0 ? "," : "", rate, i * (int)(AGE_US / SECOND));
+    }
+    printf("\n");
+}
+
+static void print_more_lives(const char *title, uint64_t lives, const char *with, uint64_t sum)
+{
+    printf("%-10s %" PRIu64 " more lives with %s, digest %016" PRIx64 "\n", title, lives, with,
+           sum);
+}
+
+static void print_lives(const struct counts *counts)
+{
+    uint64_t lives = settings.names ? counts->named_lives : counts->lives[settings.kind];
+    uint64_t sum = settings.names ? counts->named_digest : counts->digests[settings.kind];
+    printf("%" PRIu64 " lives, seeds %" PRIu64 " to %" PRIu64 ", %.1f s: %.1f simulated hours, "
+           "%" PRIu64 " commands, digest %016" PRIx64 "\n",
+           settings.dear ? counts->dear.lives : lives, run.first, run.next - 1,
+           (double)(now_ms() - run.began_ms) / 1000, (double)counts->simulated_us / 3.6e9,
+           counts->commands, settings.dear ? counts->dear.digest : sum);
+    if (!runs_all_kinds()) {
+        return;
+    }
+
+    for (int i = KIND_PLAIN + 1; i < KINDS; i++) {
+        print_more_lives(kinds[i].name, counts->lives[i], "them", counts->digests[i]);
+    }
+    print_more_lives("names", counts->named_lives, "moving ones", counts->named_digest);
+    print_more_lives("dear", counts->dear.lives, "dear connections", counts->dear.digest);
+}
+
 static void print_table(void)
 {
 #define CODE(name, number, text) #name,
@@ -386,20 +452,7 @@ static void print_table(void)
             steps += counts->steps[i][j] > 0;
         }
     }
-    printf("%" PRIu64 " lives, seeds %" PRIu64 " to %" PRIu64 ", %.1f s: %.1f simulated hours, "
-           "%" PRIu64 " commands, digest %016" PRIx64 "\n",
-           settings.names ? counts->named_lives : counts->lives[settings.kind], run.first,
-           run.next - 1, (double)(now_ms() - run.began_ms) / 1000,
-           (double)counts->simulated_us / 3.6e9, counts->commands,
-           settings.names ? counts->named_digest : counts->digests[settings.kind]);
-    for (int i = KIND_PLAIN + 1; i < KINDS && settings.mixed && !settings.names; i++) {
-        printf("%-10s %" PRIu64 " more lives with them, digest %016" PRIx64 "\n", kinds[i].name,
-               counts->lives[i], counts->digests[i]);
-    }
-    if (settings.mixed && !settings.names) {
-        printf("%-10s %" PRIu64 " more lives with moving ones, digest %016" PRIx64 "\n", "names",
-               counts->named_lives, counts->named_digest);
-    }
+    print_lives(counts);
     printf("grants     %" PRIu64 ", of which %" PRIu64 " were handed over\n", counts->grants,
            counts->handed_over);
     printf("           %" PRIu64 " beside another holder, %" PRIu64 " adopted\n", counts->joined,
@@ -416,8 +469,11 @@ static void print_table(void)
     if (counts->maintenance.begun > 0) {
         print_maintenance(&counts->maintenance);
     }
-    if (counts->named_lives > 0) {
+    if (counts->named_lives > 0 || settings.names) {
         print_harm(&counts->harm);
+    }
+    if (counts->dear.lives > 0) {
+        print_dear(&counts->dear);
     }
     print_counts("machine", states, sizeof *states, counts->states, STATE_COUNT);
     printf("           %d of %d states, %d ways from one to another\n", seen, STATE_COUNT, steps);
@@ -454,7 +510,8 @@ static int say_verdict(void)
 static int replay(void)
 {
     uint64_t seed = (uint64_t)settings.seed;
-    enum kind kind = settings.names ? named_kind(seed) : settings.kind;
+    enum kind kind = runs_all_kinds() ? KIND_PLAIN : kind_of(seed);
+    run.world->is_dear = settings.dear;
     run.world->names.move = settings.names;
     bool good = world_live(run.world, seed, kind, stdout);
     printf("seed %" PRId64 ", digest %016" PRIx64 ": %s\n", settings.seed, run.world->digest,

@@ -55,6 +55,7 @@ check '--seeds: handles are used in every way' says '^handles( +[1-9][0-9]* [a-z
 check '--seeds: jobs are done, skipped and taken over' says '^jobs( +[1-9][0-9]* [a-z ]+,){3}'
 check '--seeds: some with sentinels' says '^sentinels  50 more lives'
 check '--seeds: some with moving names' says '^names  *10 more lives'
+check '--seeds: some with dear connections' says '^dear  *10 more lives'
 
 run 300 "$sim" --seeds 40
 all=$(digest "$out")
@@ -119,6 +120,14 @@ check '--names: logins are slow, and holders ask empty replicas' \
 run 300 "$sim" --seeds 100 --names --faults wrong-answer
 check 'wrong-answer: status 0' is "$status" 0
 check 'wrong-answer: locks are extended for over 30 s' says ' [1-9][0-9]* of them after 30 s; [1-9]'
+
+run 300 "$sim" --seeds 33 --dear --names
+check '--dear: status 0' is "$status" 0
+check '--dear: as many lives' says '^33 lives, seeds 1 to 33, '
+for fault in stall crowd silence swallow; do
+    check "--dear: $fault strikes" says " $fault [1-9]"
+done
+check '--dear: sockets are parked and resumed' says '^parked( +[1-9][0-9]* [a-z ,;]+){4}$'
 
 run 300 "$sim" --seeds 50 --faults none
 check '--faults none: status 0' is "$status" 0
@@ -207,6 +216,14 @@ finds settled '/^static void dlocki_on_scout_end/,/^}/{
 check 'settled: a real move is not followed' says 'stays at an address that name'
 finds hasty 's/ && factory->now < link->node->shares_until//' --names --faults slow-login
 check 'hasty: a slow login is skipped' says 'gives up a slow login'
+finds wasteful 's/link->parks = dlocki_is_dear(link) /link->parks = false /' \
+    --dear --plain --faults stall
+check 'wasteful: handshakes are abandoned without parking' says 'ms too early'
+finds restless 's/(DLOCKI_PATIENCE_MS, DLOCKI_PARKED_MS, step)/(5000, 5000, step)/' \
+    --dear --plain --faults stall
+check 'restless: patience does not grow' says 'ms too early'
+finds stubborn 's/if (dlocki_lease_is_ending(lock))/if (false)/' --dear --plain --faults silence
+check 'stubborn: a silent socket costs a lock' says 'a new connection would have worked'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

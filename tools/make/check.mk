@@ -48,6 +48,7 @@ CHECK_COMPUTING := \
     --computing mutants 'quick: tools/mutants.sh $(CHECK_MUTANTS)' \
     --computing sim \
     $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
+    'dear: build/release/sim --seeds 100 --dear' \
     'plain: build/release/sim --seeds 500 --plain' \
     --computing '$(CHECK_REST)' tests/building/manual/commands.sh $(CHECK_REST_COMPUTING) \
     --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \

@@ -30,19 +30,34 @@ void hinder_dial(struct world *world, int client, int server, int64_t until)
     hinder_each(world, client, server, until, false);
 }
 
+void hinder_by_silence(struct world *world, const struct socket *socket)
+{
+    int server = socket->server == OLD_MASTER ? 0 : socket->server;
+    for (int i = 0; i < MACHINES; i++) {
+        if (i == server || world->cluster.stands) {
+            world->clients[socket->client].silenced_until[i] = world->now;
+        }
+    }
+}
+
 /* In a cluster, any node may be on the way to a lock. */
-static bool is_cut_off(const struct client *client, int server, int64_t since)
+static bool is_cut_off(const struct client *client, int server, int64_t since, bool silence_counts)
 {
     const struct world *world = client->world;
     if (client->busy > 0 || client->hindered_until[server] >= since ||
         client->dialled_at[server][0] + SECOND >= since) {   /* it could not connect again */
         return true;
     }
+    if (silence_counts && client->silenced_until[server] >= most(since, 1)) {
+        return true;
+    }
+
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
         if (socket->open && !socket->is_inbox && socket->client == client->number &&
             (socket->server == server || socket->server == OLD_MASTER || world->cluster.stands) &&
-            socket->route.role != ROLE_SCOUT && !net_is_sound(socket)) {
+            socket->route.role != ROLE_SCOUT && !net_is_sound(socket) &&
+            (silence_counts || !socket->session.is_silenced)) {
             return true;
         }
     }
@@ -51,7 +66,8 @@ static bool is_cut_off(const struct client *client, int server, int64_t since)
 
 /* A single holder needs only one key, so a moving slot is no excuse for it. Nor is a minority of a
  * quorum. */
-bool is_troubled(const struct world *world, const struct hand *hand, int64_t since)
+static bool has_trouble(const struct world *world, const struct hand *hand, int64_t since,
+                        bool silence_counts)
 {
     if (hand->doing == ASKING && hand->client->knowledge.unproven_until > most(since, 0)) {
         return true;   /* an unconfirmed connection only extends and releases */
@@ -60,11 +76,22 @@ bool is_troubled(const struct world *world, const struct hand *hand, int64_t sin
     bool needs_one_key = hand->doing == HOLDING && hand->limit == 1;
     int usable = 0;
     if (world->quorum.need == 0) {
-        return fleet_is_short(world, client->replicas) || is_cut_off(client, hand->server, since) ||
+        return fleet_is_short(world, client->replicas) ||
+               is_cut_off(client, hand->server, since, silence_counts) ||
                (!needs_one_key && cluster_has_moved(world, hand->key, since));
     }
     for (int i = 0; i < world->server_count; i++) {
-        usable += quorum_can_renew(hand, i) && !is_cut_off(client, i, since);
+        usable += quorum_can_renew(hand, i) && !is_cut_off(client, i, since, silence_counts);
     }
     return usable < world->quorum.need;
+}
+
+bool is_troubled(const struct world *world, const struct hand *hand, int64_t since)
+{
+    return has_trouble(world, hand, since, true);
+}
+
+bool is_troubled_on_new_sockets(const struct world *world, const struct hand *hand, int64_t since)
+{
+    return has_trouble(world, hand, since, false);
 }

@@ -10,8 +10,14 @@ void hinder(struct world *world, int client, int server, int64_t until);
 /* The same, but only if it needs a new connection. */
 void hinder_dial(struct world *world, int client, int server, int64_t until);
 
+/* The client leaves a socket that a fault has silenced. */
+void hinder_by_silence(struct world *world, const struct socket *socket);
+
 /* Has a fault kept it from asking the server since then? */
 bool is_troubled(const struct world *world, const struct hand *hand, int64_t since);
+
+/* The same, but a silenced socket is no excuse. */
+bool is_troubled_on_new_sockets(const struct world *world, const struct hand *hand, int64_t since);
 
 /* Or the pause of a planned failover? This one is in failover_pause.c. */
 bool is_hindered(const struct world *world, const struct hand *hand, int64_t since);

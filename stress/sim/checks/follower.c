@@ -53,6 +53,9 @@ static const struct sentinel *informer(const struct client *client, const struct
     if (!socket->open || socket->client != client->number || socket->server < SENTINEL) {
         return NULL;
     }
+    if (socket->session.catches_up) {
+        return NULL;   /* the client skips what it reads, and then asks again */
+    }
     sentinel = &fleet->sentinels[socket->server - SENTINEL];
     return sentinel->master.epoch == fleet->epoch && !socket->discredited ? sentinel : NULL;
 }
@@ -171,8 +174,9 @@ static bool can_ask(const struct client *client, int server)
             return false;
         }
     }
-    return client->hindered_until[server] == 0 ||
-           client->hindered_until[server] < world->now - SETTLED_US;
+
+    int64_t until = most(client->hindered_until[server], client->silenced_until[server]);
+    return until == 0 || until < world->now - SETTLED_US;
 }
 
 /* Would the sentinels have named the new master to a client that asked them all at that time? A

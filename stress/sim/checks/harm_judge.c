@@ -25,6 +25,7 @@ enum {
 static bool is_disturbed(const struct client *client, int server, int64_t since)
 {
     int64_t until = most(client->disturbed_until[server], client->paused_until);
+    until = most(until, client->silenced_until[server]);
     return until > 0 && until + RECOVERS_US >= since;
 }
 
@@ -122,7 +123,8 @@ static void judge_slow_login(struct world *world, const struct socket *socket)
     const struct route *route = &socket->route;
     bool logs_in = route->logs_in_slowly && world->now >= socket->connects_at &&
                    socket->heard == 0 && !route->has_lock_commands;
-    bool is_early = socket->given_up_at != 0 && world->now < socket->connects_at + TIMEOUT_US;
+    bool is_given_up = socket->given_up_at != 0 || socket->session.is_parked;
+    bool is_early = is_given_up && world->now < socket->connects_at + TIMEOUT_US;
     bool has_moved = route->address.generation < world->names.pods[route->address.pod].generation;
     bool is_unlisted =
         route->wrong_since > 0 || (route->is_outdated && world->now >= route->vouched_at);

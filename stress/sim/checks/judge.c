@@ -533,7 +533,7 @@ void judge_end(struct world *world)
         }
     }
     for (int i = 0; i < world->socket_count; i++) {
-        if (world->sockets[i].open) {
+        if (net_is_kept(&world->sockets[i])) {
             find(world, "all are home, and a connection of client %d is open",
                  world->sockets[i].client);
         }

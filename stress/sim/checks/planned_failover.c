@@ -50,7 +50,8 @@ static bool reaches_leader(const struct client *client)
         }
     }
 
-    int64_t cut_off_until = client->hindered_until[SENTINEL + world->maintenance.promise.leader];
+    int leader = SENTINEL + world->maintenance.promise.leader;
+    int64_t cut_off_until = most(client->hindered_until[leader], client->silenced_until[leader]);
     return most(cut_off_until, leader_absent_until(world)) <=
            most(client->opened_at, world->now - RECONNECTS_US);
 }

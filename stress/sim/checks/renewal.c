@@ -144,6 +144,7 @@ void judge_step(struct hand *hand, enum state state)
         judge_paused_loss(world, hand, dlock_why(hand->lock)->text);
         judge_named_loss(world, hand);
         judge_harm_loss(world, hand);
+        judge_silent_loss(world, hand);
     }
     if (state == STATE_HELD && hand->state <= STATE_CONFIRM) {
         hand->known_at = world->now;

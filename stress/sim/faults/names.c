@@ -242,6 +242,18 @@ static bool is_useless(const struct world *world, struct address address)
     return ((is_pod && is_current) || address.variant >= VARIANT_MUTE) && !world->calm;
 }
 
+/* A frozen address costs a time-out, and each failure costs a pause. */
+static void hinder_elsewhere(struct client *client, struct address address, enum role role)
+{
+    struct world *world = client->world;
+    bool is_silent = address.variant == VARIANT_SILENT && !world->calm;
+    int64_t until = world->now + (is_silent || is_useless(world, address) ? 3 : 1) * SECOND;
+    if (role != ROLE_SCOUT) {
+        hinder_pod(world, client->number, address.pod, until);
+        client->knowledge.misled_until = most(client->knowledge.misled_until, until);
+    }
+}
+
 static int connect_elsewhere(struct client *client, struct address address, enum role role)
 {
     struct world *world = client->world;
@@ -262,13 +274,29 @@ static int connect_elsewhere(struct client *client, struct address address, enum
     socket->model.machine = MODEL_STRANGER;
     socket->discredited = true;
 
-    /* A frozen address costs a time-out, and each failure costs a pause. */
-    int64_t until = world->now + (is_silent || is_useless(world, address) ? 3 : 1) * SECOND;
-    if (role != ROLE_SCOUT) {
-        hinder_pod(world, client->number, address.pod, until);
-        client->knowledge.misled_until = most(client->knowledge.misled_until, until);
-    }
+    hinder_elsewhere(client, address, role);
     return number;
+}
+
+static void route_begin(struct client *client, struct socket *socket, struct address address,
+                        enum role role)
+{
+    const struct world *world = client->world;
+    int name = world->names.headless && socket->server >= SENTINEL ? HEADLESS : address.pod;
+    socket->route.address = address;
+    socket->route.role = role;
+    if (world->fleet.stands && address.pod == FOREIGN_MASTER) {
+        client->works_since[0] = 0;   /* a majority of foreign sentinels looks like a failover */
+    }
+    socket->route.vouched_at = client->knowledge.found_at[name];
+    socket->route.is_outdated = is_outdated(client, name, address);
+    socket->route.follows_failure = world->now < client->knowledge.misled_until;
+
+    bool has_moved =
+        address.generation > 0 || world->names.pods[address.pod].shape == SHAPE_ROTATING;
+    if (has_moved && role != ROLE_SCOUT) {
+        client->knowledge.moved_at = world->now;
+    }
 }
 
 int names_connect(struct client *client, struct address address, bool counts, enum role role)
@@ -282,25 +310,26 @@ int names_connect(struct client *client, struct address address, bool counts, en
     }
 
     struct socket *socket = &world->sockets[number];
-    int name = world->names.headless && socket->server >= SENTINEL ? HEADLESS : address.pod;
-    socket->route.address = address;
-    socket->route.role = role;
-    if (world->fleet.stands && address.pod == FOREIGN_MASTER) {
-        client->works_since[0] = 0;   /* a majority of foreign sentinels looks like a failover */
-    }
-    socket->route.vouched_at = client->knowledge.found_at[name];
-    socket->route.is_outdated = is_outdated(client, name, address);
-    socket->route.follows_failure = world->now < client->knowledge.misled_until;
-    if (is_ours) {
+    route_begin(client, socket, address, role);
+    if (is_ours && world->is_dear) {
+        outages_apply(world, socket);   /* the login follows the handshake */
+    } else if (is_ours) {
         slow_login_apply(world, socket);
     }
-
-    bool has_moved =
-        address.generation > 0 || world->names.pods[address.pod].shape == SHAPE_ROTATING;
-    if (has_moved && role != ROLE_SCOUT) {
-        client->knowledge.moved_at = world->now;
-    }
     return number;
+}
+
+void names_resume(struct client *client, struct socket *socket)
+{
+    const struct route old = socket->route;
+    if (old.is_squatted) {
+        hinder_elsewhere(client, old.address, old.role);
+    } else if (socket->server >= SENTINEL) {
+        pause_for_vote(client, socket);
+    }
+
+    socket->route = (struct route){.is_squatted = old.is_squatted, .is_replica = old.is_replica};
+    route_begin(client, socket, old.address, old.role);
 }
 
 /* --------------------------------------------------------------------------------------- faults */

@@ -137,6 +137,9 @@ void names_note_answer(struct client *client, int name, const struct answer *ans
 /* -errno, or the number of a socket. `counts`: it begins an attempt, of which there is a limit. */
 int names_connect(struct client *client, struct address address, bool counts, enum role role);
 
+/* The client resumes a parked socket in place of that dial. */
+void names_resume(struct client *client, struct socket *socket);
+
 /* The id of the process at the other end. */
 const char *names_run_id(struct world *world, const struct socket *socket);
 

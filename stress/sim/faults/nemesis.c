@@ -41,6 +41,9 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_LOOKUP) {
         return true;
     }
+    if (fault >= FAULT_STALL) {
+        return world->is_dear;
+    }
     if (fault == FAULT_EMPTY_REPLICA || fault == FAULT_SLOW_LOGIN) {
         /* Only a single server is replaced through its name. A fleet's names have one address. */
         bool is_single = !world->cluster.stands && world->quorum.need == 0;
@@ -126,7 +129,7 @@ static struct socket *some_socket(struct world *world)
     int first = (int)pick(world, world->socket_count);
     for (int i = 0; i < world->socket_count; i++) {
         struct socket *socket = &world->sockets[(first + i) % world->socket_count];
-        if (socket->open && socket->served && !socket->up.dead && !socket->down.dead) {
+        if (net_is_kept(socket) && socket->served && !socket->up.dead && !socket->down.dead) {
             return socket;
         }
     }
@@ -249,7 +252,7 @@ static void strike_machine(struct world *world, const struct client *client)
 {
     for (int i = 0; i < world->socket_count; i++) {
         struct socket *socket = &world->sockets[i];
-        if (socket->client == client->number && socket->open && one_in(world, 2)) {
+        if (socket->client == client->number && net_is_kept(socket) && one_in(world, 2)) {
             socket->up.dead = true;
             socket->down.dead = true;
             socket->leaves_at = world->now + pick(world, 60 * SECOND);
@@ -263,7 +266,7 @@ static void crash(struct world *world, const struct client *client)
 {
     for (int i = 0; i < world->socket_count; i++) {
         struct socket *socket = &world->sockets[i];
-        if (socket->client == client->number && socket->open) {
+        if (socket->client == client->number && net_is_kept(socket)) {
             socket->up.dead = true;
             socket->down.dead = true;
             socket->leaves_at = world->now + between(world, 10 * SECOND, 600 * SECOND);
@@ -385,7 +388,7 @@ static void forsake(struct world *world, const struct server *server)
 {
     for (int i = 0; i < world->socket_count; i++) {
         struct socket *socket = &world->sockets[i];
-        if (socket->server == server->number && socket->open && one_in(world, 2)) {
+        if (socket->server == server->number && net_is_kept(socket) && one_in(world, 2)) {
             socket->ends_at =
                 least(socket->ends_at, between(world, world->now, server->stopped_until));
             socket->down.dead = true;
@@ -497,6 +500,8 @@ static void strike(struct world *world, int fault)
     world->counts->faults[fault]++;
     if (fault == FAULT_LOOKUP) {
         resolver_strike(world);
+    } else if (fault >= FAULT_STALL) {
+        outages_strike(world, fault);
     } else if (fault >= FAULT_POD_REPLACED) {
         names_strike(world, fault);
     } else if (fault == FAULT_STRANGER) {
@@ -532,7 +537,7 @@ static void heal_sockets(struct world *world)
             socket->ends_at = least(socket->ends_at, world->now);
             socket->leaves_at = least(socket->leaves_at, world->now);
         }
-        if (socket->open && !socket->is_inbox && socket->route.role != ROLE_SCOUT) {
+        if (net_is_kept(socket) && !socket->is_inbox && socket->route.role != ROLE_SCOUT) {
             hinder(world, socket->client, socket->server,
                    most(socket->up.held_until, socket->down.held_until));
         }

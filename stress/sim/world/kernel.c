@@ -36,6 +36,7 @@ struct port {
     int server;
     const dlock_factory *factory;
     int number;          /* of the factory, among all of this life */
+    dlocki_kernel kernel;
     struct lookups lookups;
     int64_t timer_at;    /* in true time */
     int wakes[2];        /* real ones; 0 = none */
@@ -52,6 +53,53 @@ static void must_hold(bool condition, const char *text)
     if (!condition) {
         find(running->world, "the library finds that this does not hold: %s", text);
         client_yield(running);
+    }
+}
+
+/* ------------------------------------------------------------------------------- parked sockets */
+
+static struct socket *port_socket(const struct port *port, int fd)
+{
+    return &port->client->world->sockets[fd - SOCKET_FD];
+}
+
+static void giving_up_note(const struct port *port, struct socket *socket)
+{
+    if (socket->open && !port->factory->closing) {
+        socket->has_old_id = strcmp(socket->id, port->factory->id) != 0;
+        judge_giver_up(port->client->world, socket);
+    }
+}
+
+static void parking_note(const struct port *port, int fd, bool is_parked)
+{
+    struct socket *socket = port_socket(port, fd);
+    if (is_parked && socket->open) {
+        giving_up_note(port, socket);
+        socket_park(port->client->world, socket);
+    } else if (!is_parked && !socket->open) {
+        socket_resume(port->client->world, socket);
+    }
+}
+
+/* Parking and resuming need no system call, so the next call looks for them. A link that is down
+ * has a socket only while it decides whether to resume it. */
+static void parking_look(const struct port *port)
+{
+    const dlock_factory *factory = port->factory;
+    if (factory == NULL || factory->parking == NULL || port->client->pid == 0) {
+        return;
+    }
+
+    DLOCKI_EACH_PARKED (parked, factory) {
+        if (parked->link != NULL) {
+            parking_note(port, parked->fd, true);
+        }
+    }
+    DLOCKI_EACH_LINK (link, factory) {
+        if (link->fd >= 0 && link->session.is_resumed) {
+            parking_note(port, link->fd, link->state == DLOCKI_LINK_DOWN);
+        }
     }
 }
 
@@ -226,9 +274,28 @@ static enum role role_of(const dlock_factory *factory, const dlocki_address *add
     return ROLE_COMMANDS;
 }
 
+/* The first row of src/net/patience.h. The program may have dropped the handle of such a lease. */
+static bool is_urgent(const dlock_factory *factory)
+{
+    const dlocki_list *lists[] = {&factory->handles.held, &factory->handles.pending};
+    for (int i = 0; i < 2; i++) {
+        DLOCKI_EACH_LOCK (lock, _in_phase, lists[i]->first) {
+            int64_t left_ms = lock->_valid_until - factory->now;
+            bool extends = lock->_phase == DLOCKI_PHASE_EXTEND && left_ms < lock->_lease_ms / 2;
+            bool is_ending = left_ms > 0 && (left_ms < LAST_CHANCE_US / MS || extends);
+            if (DLOCKI_HOLDS(lock->_phase) && is_ending) {
+                return true;
+            }
+        }
+    }
+    return factory->closing;
+}
+
 static int sim_connect(void *world, const dlocki_address *address)
 {
     const struct port *port = port_of(world);
+    parking_look(port);
+
     bool counts = !continues_attempt(port->factory, address);
     enum role role = role_of(port->factory, address);
     int socket = names_connect(port->client, address_decode(address), counts, role);
@@ -237,12 +304,14 @@ static int sim_connect(void *world, const dlocki_address *address)
     }
 
     memcpy(port->client->world->sockets[socket].id, port->factory->id, sizeof port->factory->id);
+    port->client->world->sockets[socket].session.is_urgent = is_urgent(port->factory);
     return SOCKET_FD + socket;
 }
 
 static struct socket *socket_at(void *world, int fd)
 {
-    return &port_of(world)->client->world->sockets[fd - SOCKET_FD];
+    parking_look(port_of(world));
+    return port_socket(port_of(world), fd);
 }
 
 static int sim_connected(void *world, int fd)
@@ -258,6 +327,24 @@ static long sim_send(void *world, int fd, const void *bytes, size_t count)
 static long sim_receive(void *world, int fd, void *bytes, size_t count)
 {
     return net_receive(port_of(world)->client->world, socket_at(world, fd), bytes, count);
+}
+
+static int sim_shake(void *world, int fd)
+{
+    const struct port *port = port_of(world);
+    struct socket *socket = socket_at(world, fd);
+    DLOCKI_EACH_LINK (link, port->factory) {
+        if (link->fd == fd && socket->session.shake == SHAKE_NONE) {
+            socket->session.link = link;
+            judge_handshake(port->client->world, socket);
+        }
+    }
+    return handshake_advance(port->client->world, socket);
+}
+
+static bool sim_is_unheard(void *world, int fd)
+{
+    return path_is_dead(port_of(world)->client->world, socket_at(world, fd));
 }
 
 /* ------------------------------------------------------------------ timers, sets, wake-up calls */
@@ -336,8 +423,7 @@ static void sim_close(void *world, int fd)
         if (client->pid != 0 && factory != NULL && !factory->closing) {
             struct socket *socket = socket_at(world, fd);
             socket->given_up_at = client->world->now;
-            socket->has_old_id = strcmp(socket->id, factory->id) != 0;
-            judge_giver_up(client->world, socket);
+            giving_up_note(port, socket);
         }
         net_close(port->client->world, socket_at(world, fd));
     } else if (fd < SOCKET_FD) {
@@ -418,6 +504,12 @@ int64_t client_next(const struct client *client)
 
 static void wait_for(struct client *client, struct watch *watches, int count, int64_t until)
 {
+    for (int i = 0; i < FACTORIES; i++) {
+        if (client->factories[i] != NULL) {
+            parking_look(&ports[client->number][i]);
+        }
+    }
+
     client->watches = watches;
     client->watch_count = count;
     client->waits_until = until;
@@ -504,6 +596,16 @@ static const dlocki_kernel sim_kernel = {
     .lookup_drop = sim_lookup_drop,
 };
 
+static const dlocki_kernel *kernel_choose(struct port *port)
+{
+    port->kernel = sim_kernel;
+    if (port->client->world->is_dear) {
+        port->kernel.shake = sim_shake;
+        port->kernel.is_unheard = sees_dead_paths(port->client) ? sim_is_unheard : NULL;
+    }
+    return &port->kernel;
+}
+
 static void on_event(const dlock_event *event, void *user)
 {
 #define EVENT(name, number) #name,
@@ -533,6 +635,7 @@ dlock_factory *kernel_open(struct client *client, int server)
     port->factory = NULL;
     port->number = ++client->world->opened_count;
     port->lookups = (struct lookups){0};
+    memset(client->streaks, 0, sizeof client->streaks);
     for (int i = server; i < SERVERS; i += client->world->factory_count) {
         dials_forget(client, i);
         client->knowledge.has_run_id[i] = false;
@@ -560,7 +663,7 @@ dlock_factory *kernel_open(struct client *client, int server)
             (void)snprintf(url + strlen(url), sizeof url - strlen(url), "redis://server%d ", i);
         }
     }
-    factory = dlocki_open_in(&sim_kernel, port, url, &config, &error);
+    factory = dlocki_open_in(kernel_choose(port), port, url, &config, &error);
     if (factory == NULL) {
         (void)fprintf(stderr, "sim: no factory: %s\n", error.text);
         exit(2);
@@ -728,6 +831,36 @@ bool factory_owes(const dlock_factory *factory, int server, const char *owner)
     for (int i = 0; i < factory->node_count; i++) {
         DLOCKI_EACH_DEBT (debt, factory->nodes[i]->debts.owed.first) {
             if (strcmp(debt->owner, owner) == 0 && (factory->quorums == NULL || i == server)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A quorum's release goes on after its call. It may wait for room on a full connection. */
+static bool has_pending_part(const dlock_factory *factory, const char *owner)
+{
+    DLOCKI_EACH_LOCK (part, _in_phase, factory->handles.pending.first) {
+        if (part->_is_part && strcmp(part->_owner, owner) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool is_asked_for(const struct client *client, const char *owner)
+{
+    if (client->world->quorum.need > 0 && has_pending_part(client->factories[0], owner)) {
+        return true;
+    }
+
+    for (int i = 0; i < client->hand_count; i++) {
+        const struct hand *hand = &client->hands[i];
+        enum state state = lock_state(hand->lock);
+        bool wants_lock = state >= STATE_ASK && state <= STATE_RELEASE;
+        for (int j = 0; j < client->world->server_count && wants_lock; j++) {
+            if (strcmp(lock_owner_on(hand, j), owner) == 0) {
                 return true;
             }
         }

@@ -19,6 +19,9 @@ const char *factory_parent_of(const dlock_factory *factory, int server, const ch
 /* Does it know that it has to undo this? */
 bool factory_owes(const dlock_factory *factory, int server, const char *owner);
 
+/* Has the client a call under way, or a lock, with this owner? */
+bool is_asked_for(const struct client *client, const char *owner);
+
 /* Whose turn it is; NULL: nobody's. */
 void client_enter(struct client *client);
 

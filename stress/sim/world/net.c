@@ -76,6 +76,23 @@ static size_t net_put(struct world *world, struct socket *socket, struct pipe *p
     return taken;
 }
 
+void net_signal(struct world *world, struct socket *socket, struct pipe *pipe, int64_t at)
+{
+    if (!pipe->dead) {
+        (void)pipe_put(pipe, "h", 1, at + travel_us(world, socket));
+    }
+}
+
+bool net_is_kept(const struct socket *socket)
+{
+    return socket->open || socket->session.is_parked;
+}
+
+int net_number(const struct world *world, const struct socket *socket)
+{
+    return (int)(socket - world->sockets);
+}
+
 int net_connect(struct client *client, int server, bool counts)
 {
     struct world *world = client->world;
@@ -84,7 +101,8 @@ int net_connect(struct client *client, int server, bool counts)
     if (counts) {
         judge_dial(client, server < SERVERS ? server : 0);
     }
-    while (i < world->socket_count && (world->sockets[i].open || world->sockets[i].served)) {
+    while (i < world->socket_count &&
+           (net_is_kept(&world->sockets[i]) || world->sockets[i].served)) {
         i++;
     }
     if (i == SOCKETS) {
@@ -130,6 +148,8 @@ static bool names_a_lock(const char *bytes, size_t count)
 
 long net_send(struct world *world, struct socket *socket, const void *bytes, size_t count)
 {
+    session_note_send(world, socket);
+
     bool *has_lock_commands = &socket->route.has_lock_commands;
     *has_lock_commands = *has_lock_commands || names_a_lock(bytes, count);
     judge_sender(world, socket, !socket->used && !*has_lock_commands);
@@ -156,6 +176,7 @@ long net_receive(struct world *world, struct socket *socket, void *bytes, size_t
     count = arrived < count ? arrived : count;
     memcpy(bytes, socket->down.stream.bytes + socket->down.stream.from, count);
     stream_take(&socket->down.stream, count);
+    session_note_read(world, socket);
     news_read(world, socket, count);
     return (long)count;
 }
@@ -172,18 +193,30 @@ bool net_is_sound(const struct socket *socket)
            socket->down.breaks_after < 0 && socket->ends_at == NEVER;
 }
 
-/* What was sent is still on its way, and the news of the end comes behind it, if at all. */
-void net_close(struct world *world, struct socket *socket)
+void net_leave(struct world *world, struct socket *socket)
 {
-    int64_t due = most(stream_last(&socket->up.stream), world->now + travel_us(world, socket));
     socket->open = false;
     judge_harm_close(world, socket);
     pause_for_lookup(&world->clients[socket->client], socket);
     if (socket->is_retired) {
         pause_until(&world->clients[socket->client], world->now);
+    } else if (net_carries_requests(socket) && socket->session.is_silenced) {
+        hinder_by_silence(world, socket);
     } else if (net_carries_requests(socket) && !net_is_sound(socket)) {
         hinder(world, socket->client, socket->server, world->now);
     }
+}
+
+/* What was sent is still on its way, and the news of the end comes behind it, if at all. */
+void net_close(struct world *world, struct socket *socket)
+{
+    int64_t due = most(stream_last(&socket->up.stream), world->now + travel_us(world, socket));
+    waste_note_end(world, socket);
+    socket->session.is_parked = false;
+    if (socket->open) {
+        net_leave(world, socket);
+    }
+
     if (!socket->up.dead) {
         socket->leaves_at = least(socket->leaves_at, most(due, socket->up.held_until));
     } else if (socket->leaves_at == NEVER) {   /* until the server's keepalive notices */

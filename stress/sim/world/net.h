@@ -13,6 +13,18 @@ long net_send(struct world *world, struct socket *socket, const void *bytes, siz
 long net_receive(struct world *world, struct socket *socket, void *bytes, size_t count);
 void net_close(struct world *world, struct socket *socket);
 
+/* The connection ends for the client, which closes or parks the socket. */
+void net_leave(struct world *world, struct socket *socket);
+
+/* Does the client have the socket, open or parked? */
+bool net_is_kept(const struct socket *socket);
+
+/* Names the socket in the trace. */
+int net_number(const struct world *world, const struct socket *socket);
+
+/* Sends the one byte of a handshake at that time. */
+void net_signal(struct world *world, struct socket *socket, struct pipe *pipe, int64_t at);
+
 /* What the client has sent, and has not arrived, never will. */
 void net_abort(struct world *world, struct socket *socket);
 

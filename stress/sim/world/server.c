@@ -306,6 +306,7 @@ void servers_next(const struct world *world, int64_t next[MACHINES])
     for (int i = 0; i < world->machine_count; i++) {
         const struct server *server = &world->servers[i];
         next[i] = most(next[i], most(server->stopped_until, server->free_at));
+        next[i] = most(next[i], server->signs_until);
     }
 }
 
@@ -315,6 +316,7 @@ static int server_read(struct world *world, struct server *server, struct socket
     struct stream *up = &socket->up.stream;
     struct order order;
     int count = 0;
+    handshake_serve(world, server, socket);
     while (socket->served) {
         long size = request_read(&order.request, (const char *)up->bytes + up->from,
                                  stream_arrived(up, world->now));
@@ -372,6 +374,7 @@ void server_reboot(struct world *world, struct server *server, int64_t lasts_us)
     server->down_until = world->now + lasts_us;
     hinder(world, ALL, server->number, server->down_until);
     server->stopped_until = 0;
+    server->signs_until = 0;
     if (world->quorum.need > 0) {
         quorum_restart(world, server, world->now);
     }

@@ -6,6 +6,7 @@
 #include "stress/sim/faults/harm.h"
 #include "stress/sim/faults/maintenance.h"
 #include "stress/sim/faults/names.h"
+#include "stress/sim/world/dear.h"
 #include "stress/sim/world/resolver.h"
 #include "tests/harness/model/model.h"
 #include "tests/harness/model/request.h"
@@ -122,7 +123,11 @@ enum kind {
     X(WRONG_ANSWER, "wrong-answer", "lookups give an address at which the server is not") \
     X(EMPTY_REPLICA, "empty-replica", \
       "a master returns empty, as a replica, at an address in use") \
-    X(SLOW_LOGIN, "slow-login", "the first reply on a connection takes most of the timeout")
+    X(SLOW_LOGIN, "slow-login", "the first reply on a connection takes most of the timeout") \
+    X(STALL, "stall", "a server with dear connections stands still for up to 2 minutes") \
+    X(CROWD, "crowd", "it restarts, and each handshake takes it up to seconds") \
+    X(SILENCE, "silence", "a proxy or a NAT forgets a client's connections; new ones work") \
+    X(SWALLOW, "swallow", "the same, and a proxy accepts new ones but never serves them")
 
 #define FAULT(name, text, means) FAULT_##name,
 enum fault { FAULTS(FAULT) FAULT_COUNT };
@@ -175,6 +180,7 @@ struct counts {
     uint64_t late;                                /* asks that came in after they were undone  */
     struct maintenance_counts maintenance;
     struct harm_counts harm;
+    struct dear_counts dear;
     uint64_t faults[FAULT_COUNT];
     uint64_t states[STATE_COUNT];
     uint64_t steps[STATE_COUNT][STATE_COUNT];     /* from one state into another               */
@@ -201,7 +207,7 @@ struct news {
 };
 
 struct socket {
-    bool open;                                    /* the client has it                         */
+    bool open;                                    /* the client has it, and has not parked it  */
     bool served;                                  /* the server has it                         */
     bool is_inbox;
     char id[17];                                  /* its factory's, when it was dialled        */
@@ -242,6 +248,7 @@ struct socket {
     struct news news[NEWS];                       /* that it has not read yet                  */
     struct warnings warnings;
     struct route route;
+    struct session session;
     struct model_client model;
     struct pipe up;
     struct pipe down;
@@ -295,6 +302,11 @@ struct server {
     int64_t latency_us;                           /* one way; up to twice that                 */
     int64_t command_us;
     int64_t free_at;
+    int64_t signs_until;                          /* it is busy with handshakes                */
+    int64_t crowd_us;                             /* each takes this long,                     */
+    int64_t crowded_until;                        /* until then                                */
+    int64_t stalled_at;                           /* the last fault "stall"                    */
+    int64_t stalled_until;
     int64_t down_until;                           /* each fault lasts until then               */
     int64_t stopped_until;
     int64_t slow_until;
@@ -438,6 +450,8 @@ struct client {
     int64_t strays_until[SERVERS];                /* who subscribes; 0: never                  */
     int64_t hindered_until[MACHINES];             /* what it asks                              */
     int64_t disturbed_until[MACHINES];            /* the same, even on an open connection      */
+    int64_t silenced_until[MACHINES];             /* it last left a silenced socket            */
+    int64_t swallowed_until;                      /* its new sockets are silenced too          */
     int64_t works_since[SERVERS];                 /* a connection to that master; 0 = none does */
     int busy;                                     /* in calls that are about something else    */
     int dawdles[CALLBACKS];                       /* so many of the next ones will take long   */
@@ -449,6 +463,8 @@ struct client {
     struct resolver resolver;
     struct wrong_answers wrong_answers;
     struct knowledge knowledge;
+    struct streak streaks[STREAKS];
+    int parkings[ROLE_SCOUT + 1];                 /* connections of each role that it parked   */
     struct offer offer;
     struct watch *watches;                        /* what it waits for                         */
     int watch_count;
@@ -608,6 +624,7 @@ struct world {
     int lock_count;
     int permits;                                  /* the usual limit; 0 = no lock is shared    */
     int writers;                                  /* one request in so many is exclusive       */
+    bool is_dear;                                 /* connections begin with a handshake        */
     bool is_allowed[FAULT_COUNT];
     int64_t pace_us[FAULT_COUNT];                 /* between two of a kind; 0 = none           */
     int64_t strikes_at[FAULT_COUNT];

@@ -149,6 +149,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     nemesis_begin(world);
     names_begin(world);
     maintenance_begin(world);
+    outages_begin(world);
     for (int i = 0; i < world->server_count; i++) {
         server_begin(world, i);
         world->servers[i].drift_ppm = draw_drift_ppm(world);
@@ -296,7 +297,10 @@ bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
         judge_end(world);
     }
     digest(world, &world->now, sizeof world->now);
-    if (world->names.move) {
+    if (world->is_dear) {
+        world->counts->dear.digest ^= world->digest;
+        world->counts->dear.lives++;
+    } else if (world->names.move) {
         world->counts->named_digest ^= world->digest;
         world->counts->named_lives++;
     } else {

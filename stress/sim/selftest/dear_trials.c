@@ -1,0 +1,166 @@
+/* Tests of the rules in waste_judge.c and parked_judge.c. trials.c explains how they work. */
+#include "stress/sim/selftest/trials.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/server.h"
+#include "stress/sim/world/world.h"
+
+#define OWNER "dl1-0123456789abcdef0123456789abcdef"
+#define SET \
+    "*6\r\n$3\r\nSET\r\n$5\r\nlock0\r\n$36\r\n" OWNER "\r\n$2\r\nNX\r\n$2\r\nPX\r\n$3\r\n900\r\n"
+
+static struct socket *dial(struct world *world)
+{
+    int number = names_connect(&world->clients[0], (struct address){0}, false, ROLE_COMMANDS);
+    world->sockets[number].session.link = world;
+    return &world->sockets[number];
+}
+
+static struct socket *shake(struct world *world, struct socket *socket)
+{
+    judge_handshake(world, socket);
+    (void)handshake_advance(world, socket);
+    return socket;
+}
+
+static void serve(struct world *world, struct socket *socket)
+{
+    world->now += 20 * MS;
+    server_run(world, &world->servers[0]);
+
+    world->now += 20 * MS;
+    (void)handshake_advance(world, socket);
+}
+
+static void abandon(struct world *world, struct socket *socket, int seconds)
+{
+    world->now += seconds * SECOND;
+    net_close(world, socket);
+}
+
+/* ---------------------------------------------------------------------------------------- waste */
+
+static bool keeps_its_pace(struct world *world, bool excuse)
+{
+    for (int i = 0; i < 5; i++) {
+        int growing = i == 0 ? 1 : 5 << (i - 1);
+        abandon(world, shake(world, dial(world)), excuse ? growing : 5);
+    }
+    return world->broken;
+}
+
+static bool hurries(struct world *world, bool excuse)
+{
+    for (int i = 0; i < 3; i++) {
+        struct socket *socket = dial(world);
+        socket->session.is_urgent = excuse;
+        abandon(world, shake(world, socket), 1);
+    }
+    return world->broken;
+}
+
+static bool replaces_silent_sockets(struct world *world, bool excuse)
+{
+    for (int i = 0; i < 3; i++) {
+        struct socket *socket = dial(world);
+        socket->up.dead = true;
+        socket->session.has_proxy = !excuse;
+        abandon(world, shake(world, socket), 1);
+    }
+    return world->broken;
+}
+
+static bool begins_again(struct world *world, bool excuse)
+{
+    for (int i = 0; i < 3; i++) {
+        struct socket *socket = shake(world, dial(world));
+        if (excuse) {
+            serve(world, socket);
+        }
+        abandon(world, socket, 1);
+    }
+    return world->broken;
+}
+
+/* ------------------------------------------------------------------------------- parked sockets */
+
+static bool resumes_after(struct world *world, int seconds, bool has_proxy)
+{
+    struct socket *socket = dial(world);
+    socket->up.dead = true;
+    socket->session.has_proxy = has_proxy;
+    socket_park(world, shake(world, socket));
+
+    world->now += seconds * SECOND;
+    socket_resume(world, socket);
+    return world->broken;
+}
+
+static bool resumes_late(struct world *world, bool excuse)
+{
+    return resumes_after(world, excuse ? 19 : 21, true);
+}
+
+static bool resumes_another_late(struct world *world, bool excuse)
+{
+    socket_park(world, dial(world));
+    return resumes_after(world, excuse ? 29 : 31, true);
+}
+
+static bool resumes_a_dead_path(struct world *world, bool excuse)
+{
+    return resumes_after(world, 1, excuse);
+}
+
+static bool parks_a_command(struct world *world, bool excuse)
+{
+    struct socket *socket = shake(world, dial(world));
+    serve(world, socket);
+
+    const char *command = excuse ? PING : SET;
+    (void)net_send(world, socket, command, strlen(command));
+    socket_park(world, socket);
+    return world->broken;
+}
+
+static bool loses_in_silence(struct world *world, int lease_ms)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    hand->doing = HOLDING;
+    hand->renews = true;
+    hand->options.expiry_ms = lease_ms;
+
+    struct socket *socket = dial(world);
+    socket->up.dead = true;
+    socket->session.is_silenced = true;
+    socket_park(world, socket);
+    socket_resume(world, socket);
+
+    world->now += 2 * SECOND;
+    judge_silent_loss(world, hand);
+    return world->broken;
+}
+
+static bool loses_a_short_lease(struct world *world, bool excuse)
+{
+    return loses_in_silence(world, excuse ? 3000 : 4000);
+}
+
+static bool loses_behind_a_proxy(struct world *world, bool excuse)
+{
+    world->clients[0].swallowed_until = excuse ? NEVER : 0;
+    return loses_in_silence(world, 6000);
+}
+
+const struct trial dear_trials[] = {
+    {keeps_its_pace, "it waits longer for each handshake that it abandons"},
+    {hurries, "it abandons handshakes for a lease that is about to end"},
+    {replaces_silent_sockets, "the handshakes that it abandons at once are on a dead path"},
+    {begins_again, "the server has replied between its frequent handshakes"},
+    {resumes_late, "the first socket that it resumes has been silent for less than 20 s"},
+    {resumes_another_late, "a later socket that it resumes has been silent for less than 30 s"},
+    {resumes_a_dead_path, "the silent socket that it resumes is acknowledged"},
+    {parks_a_command, "the command that it parks without an undo is no ask"},
+    {loses_a_short_lease, "the lease that it loses on a silent socket is shorter than 4 s"},
+    {loses_behind_a_proxy, "new sockets are as silent as the one on which it loses a lock"},
+    {NULL, NULL},
+};
