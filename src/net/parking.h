@@ -154,20 +154,29 @@ static bool dlocki_session_needs_reset(const dlock_factory *factory, const dlock
            (factory->kernel->is_unheard == NULL || dlocki_path_is_dead(factory, fd));
 }
 
-static void dlocki_parked_close(dlocki_parked *parked)
+static void dlocki_parked_end(dlocki_parked *parked, bool resets)
 {
     dlock_factory *factory = parked->link->node->factory;
     dlocki_parked_remove(parked);
 
     dlocki_tls_free(parked->tls, false);
-    dlocki_socket_close(factory, parked->fd,
-                        dlocki_session_needs_reset(factory, &parked->session, parked->fd));
+    dlocki_socket_close(factory, parked->fd, resets);
 }
 
+static void dlocki_parked_close(dlocki_parked *parked)
+{
+    const dlock_factory *factory = parked->link->node->factory;
+    dlocki_parked_end(parked, dlocki_session_needs_reset(factory, &parked->session, parked->fd));
+}
+
+/* The connection that works carries the undos. So a socket with asks is always reset: after a short
+ * timeout, the system may not have noticed yet that they are undelivered. */
 static void dlocki_parking_clear(const dlocki_link *link)
 {
     DLOCKI_EACH_PARKED (parked, link->node->factory) {
-        if (parked->link == link) {
+        if (parked->link == link && parked->session.has_asks) {
+            dlocki_parked_end(parked, true);
+        } else if (parked->link == link) {
             dlocki_parked_close(parked);
         }
     }
