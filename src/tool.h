@@ -58,6 +58,9 @@ DLOCK_DEF void dlocki_tool_name_limit(dlock_lock *lock, const char *name);
 /* Keeps the advice that names the options of C programs out of the factory's errors. */
 DLOCK_DEF void dlocki_tool_omit_advice(dlock_factory *factory);
 
+/* A lease is of no use once less than this is left, so its last new connections come earlier. */
+DLOCK_DEF void dlocki_tool_reserve(dlock_factory *factory, int64_t reserve_ms);
+
 typedef struct dlocki_tool_ignored {
     char names[900];   /* with commas between them; "" = none */
 } dlocki_tool_ignored;

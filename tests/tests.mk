@@ -95,7 +95,7 @@ NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(N
 
 # make test. To take under two minutes, it leaves to test-rest the suites that need another copy of
 # the implementation, and those that compute for longest.
-LONG_ENGINE := $(addprefix test_engine_,patience awake replies)
+LONG_ENGINE := $(addprefix test_engine_,patience awake replies parking)
 CORE_TESTS := $(addprefix test_live_,process acquire tools end scripts) \
     $(filter-out $(OWN_COPY) $(LONG_ENGINE),$(call TESTS_IN,engine unit))
 CORE_SCRIPTS := $(addprefix tests/building/header/test_,languages.sh layers.sh)

@@ -29,10 +29,15 @@ int64_t grace_beyond_default_ms(const struct settings *settings)
     return reserved_ms(settings) - default_grace_ms(settings);
 }
 
+int64_t grace_reserve_ms(const struct settings *settings)
+{
+    return reserved_ms(settings) + settings->lease_ms / MARGIN_PART;
+}
+
 /* On a slow link, the next renewal needs some of what a long grace period would reserve. */
 int64_t grace_latest_start(const struct settings *settings, int64_t valid_until, int64_t renewed_at)
 {
-    int64_t wanted = before_expiry(settings, valid_until) - reserved_ms(settings);
+    int64_t wanted = valid_until - grace_reserve_ms(settings);
     int64_t trip_ms = renewed_at - (valid_until - settings->lease_ms);
     int64_t next_reply = renewed_at + settings->lease_ms / RENEWALS_MAX + trip_ms * 3 / 2;
 

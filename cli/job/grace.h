@@ -25,6 +25,9 @@ enum { RENEWALS_MAX = 30 };   /* in one lease */
 /* How much earlier than with the default options a job must get TERM; negative if it is later. */
 int64_t grace_beyond_default_ms(const struct settings *settings);
 
+/* The end of each lease that is needed to stop the job. */
+int64_t grace_reserve_ms(const struct settings *settings);
+
 /* When a job must get TERM, unless the lock is renewed first. */
 int64_t grace_latest_start(const struct settings *settings, int64_t valid_until,
                            int64_t renewed_at);

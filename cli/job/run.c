@@ -624,6 +624,7 @@ int run_command(const struct settings *settings)
     if (settings->once != NULL && (run.attempt = once_begin(&run.holder, &status)) == 0) {
         return status;
     }
+    dlocki_tool_reserve(run.holder.factory, grace_reserve_ms(settings));
     run.terminal = terminal_open();
     if (!start(&run)) {
         complain("cannot start the command: %s", strerror(errno));

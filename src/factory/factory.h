@@ -62,6 +62,7 @@ struct dlock_factory {
     char strange_error[DLOCKI_ERROR_MAX];   /* for the command; it may quote secrets */
     bool saw_delay;            /* for the command: a server was slow, or not ready   */
     bool omits_advice;         /* for the command: texts name no options of C        */
+    int64_t reserve_ms;        /* for the command: it gives a lease up this early    */
     dlocki_query tool_query;   /* for the command: its pending question              */
     dlocki_url url;
     void *tls;                 /* dlocki_tls *; NULL = no TLS                        */

@@ -166,6 +166,12 @@ static inline bool dlocki_is_secure(const dlocki_link *link)
     return link->session.worth >= DLOCKI_WORTH_SECURE;
 }
 
+/* Does a resumed socket wait for its server? */
+static bool dlocki_is_catching_up(const dlocki_link *link)
+{
+    return link->session.is_resumed && !link->session.was_ready && !dlocki_is_up(link);
+}
+
 /* --- the legal combinations */
 
 /* Runs after every change. An inbox can become STALE while it is still connecting. */

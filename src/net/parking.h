@@ -1,6 +1,6 @@
 /* Keeps the sockets of connections that have timed out, and are dear to replace.
  *
- * A TLS handshake costs a server as much as a hundred commands. If each client replaced a slow
+ * A TLS handshake costs a server far more time than a command. If each client replaced a slow
  * connection, the server would only get slower. So such a connection ends as any other, for the
  * calls and for the set-up, but its socket is parked. It is not polled. When its link next dials
  * the same address, net/resume.h takes it in place of a new one. */
@@ -174,10 +174,8 @@ static void dlocki_parked_close(dlocki_parked *parked)
 static void dlocki_parking_clear(const dlocki_link *link)
 {
     DLOCKI_EACH_PARKED (parked, link->node->factory) {
-        if (parked->link == link && parked->session.has_asks) {
-            dlocki_parked_end(parked, true);
-        } else if (parked->link == link) {
-            dlocki_parked_close(parked);
+        if (parked->link == link) {
+            dlocki_parked_end(parked, parked->session.has_asks);
         }
     }
 }

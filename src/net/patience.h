@@ -8,6 +8,7 @@
  *   a lease in its last 3.5 s, a close   at once, and so are all others
  *   a call that is short of time         at once          5 s    10 s   20 s   30 s
  *   anything else                        after 20 s       30 s   30 s   30 s   30 s
+ *     if the socket had served locks     after 5 s
  *
  * The first row ends with the lease. So the longer an outage lasts, the less work is abandoned. A
  * socket that answers late shows that the server is slow, and counts as the first. The count starts
@@ -41,7 +42,7 @@ static bool dlocki_lease_is_ending(const dlocki_record *lock)
         return false;
     }
 
-    int64_t left_ms = whole->_valid_until - now;
+    int64_t left_ms = whole->_valid_until - now - lock->_factory->reserve_ms;
     bool is_short = left_ms < dlocki_last_chance_ms(lock->_factory);
     if (dlocki_renews_at(whole, now)) {
         return is_short;
@@ -79,12 +80,11 @@ static bool dlocki_call_is_short_of_time(const dlocki_link *link, const dlocki_r
 }
 
 /* Between two renewals, no list has the parts of a quorum lock, so the parent speaks for them. It
- * does so only if its renewal is overdue: a silent minority is no reason for haste. */
+ * does so only if its renewal has failed: a silent minority is no reason for haste. */
 static bool dlocki_quorum_lease_is_ending(const dlocki_record *lock)
 {
     bool is_parent = lock->_quorum != NULL && !lock->_is_part;
-    return is_parent && dlocki_lease_is_ending(lock) &&
-           lock->_valid_until - lock->_factory->now < lock->_lease_ms / 2;
+    return is_parent && lock->_lost_why.code != DLOCK_OK && dlocki_lease_is_ending(lock);
 }
 
 static int dlocki_lock_haste(const dlocki_link *link, const dlocki_record *lock)
@@ -122,7 +122,10 @@ static int dlocki_link_haste(const dlocki_link *link)
 
 static bool dlocki_patience_is_over(const dlocki_link *link, int haste)
 {
-    int step = link->given_up + (haste == DLOCKI_HASTE_NONE ? 3 : 0);
+    int step = link->given_up;
+    if (haste == DLOCKI_HASTE_NONE) {
+        step += step == 0 && link->session.was_proven ? 1 : 3;
+    }
     if (haste == DLOCKI_HASTE_LAST_CHANCE || step == 0) {
         return true;
     }

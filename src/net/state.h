@@ -100,6 +100,7 @@ typedef struct dlocki_session {
     int64_t silent_since;      /* not kept up to date while the link is up                  */
     bool has_asks;             /* among the late commands                                   */
     bool was_idle;             /* before them, so a proxy may have forgotten it             */
+    bool was_proven;           /* it had served a lock                                      */
     bool is_given_up;          /* it is not to be resumed                                   */
     bool is_resumed;
     bool was_ready;            /* when it was resumed, and perhaps long before              */

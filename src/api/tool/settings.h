@@ -132,6 +132,11 @@ DLOCK_DEF void dlocki_tool_omit_advice(dlock_factory *factory)
     factory->omits_advice = true;
 }
 
+DLOCK_DEF void dlocki_tool_reserve(dlock_factory *factory, int64_t reserve_ms)
+{
+    factory->reserve_ms = reserve_ms;
+}
+
 /* command_timeout_ms stays, because it also limits how long dlock_close() delays a Ctrl-C. */
 DLOCK_DEF void dlocki_tool_allow_late_replies(dlock_factory *factory, int64_t timeout_ms)
 {

@@ -370,6 +370,36 @@ TEST(a_closed_factory_leaves_nothing_with_openssl)
     }
 }
 
+static void first_wire_rests(struct world *world)
+{
+    wire_at(WORLD_FD)->down.rests = world->now + 2000;
+    world->on_wait = NULL;
+}
+
+/* TLS 1.2 needs another round trip after the late bytes, which the next call must wait for. */
+TEST(a_late_handshake_and_a_late_reply_cost_no_connection)
+{
+    for (int i = 0; i < 2; i++) {
+        struct world *world;
+        dlock_factory *factory = one_begin(&world, versions[i]);
+        dlock_lock lock = DLOCK_INIT;
+        for (int round = 0; round < 2; round++) {
+            world->on_wait = first_wire_rests;
+            assert_no(dlock_acquire(factory, &lock, "k", &lease), &lock, DLOCK_UNREACHABLE);
+            world_sleep(world, 2000);
+            assert_string_equal(world_holder(world, "k"), "");
+
+            the_secured.stride = 300;
+            the_secured.phase = 299;
+            works_again(factory, "k");
+            secured_heals();
+        }
+
+        assert_int_equal(world->connects, 1);
+        world_close_clean(world, factory);
+    }
+}
+
 /* Whatever OpenSSL finds no memory for, a factory is open or it is not. Of a directory that was not
  * noted nobody can say why. */
 TEST(without_memory_nothing_is_opened)

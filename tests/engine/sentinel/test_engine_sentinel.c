@@ -4,6 +4,7 @@
 #include "tests/engine/sentinel/following_failovers.h"
 #include "tests/engine/sentinel/repeated_searches.h"
 #include "tests/engine/sentinel/locks_after_failover.h"
+#include "tests/engine/sentinel/parked_sockets.h"
 
 int main(void)
 {

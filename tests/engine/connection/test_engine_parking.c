@@ -1,0 +1,461 @@
+/* Connections that are dear to replace: a timeout parks them, and the next dial resumes them. */
+#include "tests/engine/calls.h"
+#include "tests/harness/scripted/dear.h"
+
+enum { TIMEOUT = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS, STALL = 3000, LONG_LEASE = 30000 };
+
+static dlock_factory *dear_begin(const char *url)
+{
+    crowd_begin(0, LATENCY);
+    return made_dear(join(url, NULL));
+}
+
+/* A new scene with a connection that has just worked. Handshakes count from now on. */
+static dlock_factory *connected(void)
+{
+    dlock_factory *factory = dear_begin(NULL);
+    works_again(factory, "other");
+    the_dear.handshakes = 0;
+    return factory;
+}
+
+static struct call *renewing(int64_t lease_ms)
+{
+    struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = lease_ms, .auto_renew = true});
+    the_dear.handshakes = 0;
+    return holder;
+}
+
+/* A blocking attempt, after which nothing drives the factory. */
+static void attempt_fails(dlock_factory *factory)
+{
+    dlock_lock lock = DLOCK_INIT;
+    int64_t began = the_world.now;
+    assert_no(dlock_acquire(factory, &lock, "k", ONCE), &lock, DLOCK_UNREACHABLE);
+    assert_in_range(the_world.now - began, 1, BOUND);
+}
+
+/* --- a slow server */
+
+TEST(a_holder_comes_through_a_stall_without_a_handshake)
+{
+    connected();
+    struct call *holder = renewing(LONG_LEASE);
+    world_fault(&the_world, FAULT_STOP, EXTEND)->delay_ms = STALL;
+    run(2 * LONG_LEASE);
+
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_int_equal(the_dear.handshakes, 0);
+    break_lock();
+    the_crowd.meddled = true;
+    run(SETTLE);
+    assert_int_equal(holder->lost, 1);   /* so the inbox works too */
+    scene_end();
+}
+
+TEST(after_a_restart_a_holder_waits_for_one_handshake_at_a_time)
+{
+    connected();
+    struct call *holder = renewing(LONG_LEASE);
+    server_restarts(&the_world);
+    server_stalls(19000);
+    run(18000);
+    assert_int_equal(the_dear.handshakes, 1);
+
+    run(LONG_LEASE);
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_int_equal(the_dear.handshakes, 2);
+    scene_end();
+}
+
+TEST(a_waiter_resumes_both_connections_and_skips_old_messages)
+{
+    dlock_factory *factory = connected();
+    ghost_hold(&the_world, "k", AGES);
+    struct call *waiter = start(PATIENT);
+    world_fault(&the_world, FAULT_STOP, ASK)->delay_ms = STALL;
+    run(CHECK + TIMEOUT);
+    world_forge(&the_world, factory, "h k");
+    run(STALL);
+
+    ghost_release(&the_world);
+    assert_succeeds(SETTLE, waiter);
+    assert_int_equal(the_dear.handshakes, 1);
+    scene_end();
+}
+
+TEST(the_inbox_of_a_waiter_does_not_wait_for_the_other_handshake)
+{
+    connected();
+    ghost_hold(&the_world, "k", AGES);
+    start(PATIENT);
+    server_restarts(&the_world);
+    server_stalls(STALL);
+    run(STALL - 1);
+
+    assert_int_equal(the_dear.handshakes, 3);
+    scene_end();
+}
+
+TEST(the_next_call_finishes_a_handshake)
+{
+    for (int wait_ms = 0; wait_ms <= 100; wait_ms += 100) {
+        dlock_factory *factory = dear_begin(NULL);
+        dlock_lock lock = DLOCK_INIT;
+        server_stalls(STALL);
+        assert_false(dlock_acquire(factory, &lock, "k", &(dlock_options){.wait_ms = wait_ms}));
+        world_sleep(&the_world, 2 * STALL);
+
+        works_again(factory, "k");
+        assert_int_equal(the_dear.handshakes, 1);
+        scene_end();
+    }
+}
+
+TEST(a_caller_keeps_its_connection_after_a_usual_pause)
+{
+    dlock_factory *factory = connected();
+    world_sleep(&the_world, STALL);
+    works_again(factory, "k");
+    world_sleep(&the_world, STALL);
+    server_stalls(STALL);
+    struct call *call = ask_for(0, ONCE);
+    assert_fails(BOUND, call, DLOCK_UNREACHABLE);
+    assert_mentions(dlock_why(&call->lock)->text, "did not reply in time");
+
+    run(STALL);
+    works_again(factory, "k");
+    assert_int_equal(the_dear.handshakes, 0);
+    scene_end();
+}
+
+TEST(a_server_that_has_replied_late_gets_more_time)
+{
+    dlock_factory *factory = connected();
+    reply_late(ASK, TIMEOUT + SETTLE);
+    attempt_fails(factory);
+    run(PAUSE);
+
+    server_stalls(2 * TIMEOUT);
+    attempt_fails(factory);
+    works_again(factory, "k");
+    assert_int_equal(the_dear.handshakes, 0);
+
+    world_sleep(&the_world, DLOCKI_PARKED_MS);
+    proxy_swallows(0);
+    works_again(factory, "k");
+    scene_end();
+}
+
+TEST(fail_open_does_not_wait_for_a_parked_socket)
+{
+    connected();
+    server_stalls(STALL);
+    struct call *call = ask_for(0, &(dlock_options){.fail_open = true});
+    assert_succeeds(TIMEOUT, call);
+    assert_true(dlock_is_degraded(&call->lock));
+    run(STALL);
+    scene_end();
+}
+
+/* --- late replies */
+
+TEST(a_late_grant_is_undone_and_answers_no_later_call)
+{
+    dlock_factory *factory = connected();
+    server_stalls(STALL);
+    attempt_fails(factory);
+    world_sleep(&the_world, STALL);
+    assert_int_equal(seen_last(ASK)->result, 1);
+    assert_string_equal(world_holder(&the_world, "k"), "");
+
+    dlock_lock lock = DLOCK_INIT;
+    ghost_hold(&the_world, "k", AGES);
+    assert_no(dlock_acquire(factory, &lock, "k", ONCE), &lock, DLOCK_BUSY);
+    assert_int_equal(the_dear.handshakes, 0);
+    scene_end();
+}
+
+TEST(a_socket_that_is_given_up_stays_open_for_its_undo)
+{
+    dlock_factory *factory = connected();
+    server_stalls(STALL);
+    attempt_fails(factory);
+    attempt_fails(factory);
+    assert_int_equal(the_world.open_sockets, 2);
+
+    world_sleep(&the_world, STALL);
+    works_again(factory, "k");
+    assert_int_equal(the_world.open_sockets, 1);
+    assert_int_equal(the_world.aborts, 1);
+    scene_end();
+}
+
+TEST(a_waiter_that_leaves_in_a_stall_leaves_no_ticket_and_no_subscription)
+{
+    dlock_factory *factory = connected();
+    dlock_lock lock = DLOCK_INIT;
+    ghost_hold(&the_world, "k", AGES);
+    world_at(&the_world, PAUSE, server_stops);
+    assert_false(dlock_acquire(factory, &lock, "k", &(dlock_options){.wait_ms = 4500}));
+
+    server_goes_on(&the_world);
+    world_sleep(&the_world, SETTLE);
+    assert_int_equal(world_ticket_count(&the_world), 0);
+    assert_int_equal(world_inbox_count(&the_world), 0);
+    scene_end();
+}
+
+TEST(a_parked_socket_of_no_use_costs_no_call)
+{
+    static const char *const replies[] = {"?\r\n", ":1\r\n:2\r\n", NULL};
+    for (int i = 0; i < 6; i++) {
+        dlock_factory *factory = connected();
+        struct fault *late = world_fault(&the_world, FAULT_ANSWER, ASK);
+        late->text = replies[i % 3] != NULL ? replies[i % 3] : ":1\r\n";
+        late->delay_ms = TIMEOUT + SETTLE;
+        attempt_fails(factory);
+        if (replies[i % 3] == NULL) {
+            world_cut_commands(&the_world);
+        }
+
+        if (i < 3) {
+            world_sleep(&the_world, STALL);
+        } else {
+            run(2 * SETTLE);
+        }
+        assert_in_range(pair_ms(factory, "k"), 1, SETTLE);
+        assert_int_equal(the_dear.handshakes, 1);
+        scene_end();
+    }
+}
+
+TEST(half_a_reply_or_half_a_command_is_not_parked)
+{
+    for (int is_reply = 0; is_reply < 2; is_reply++) {
+        dlock_factory *factory = connected();
+        struct fault *pieces = world_fault(&the_world, FAULT_PIECES, ASK);
+        pieces->bytes = 3;
+        pieces->delay_ms = STALL;
+        the_world.send_room = is_reply ? -1 : 10;
+        attempt_fails(factory);
+
+        assert_int_equal(the_world.connects, 2);
+        the_world.send_room = -1;
+        scene_end();
+    }
+}
+
+TEST(a_login_is_repeated_only_if_its_late_reply_is_an_error)
+{
+    for (int fails = 0; fails < 2; fails++) {
+        dlock_factory *factory = dear_begin("redis://model/3");
+        struct fault *late =
+            world_fault(&the_world, fails ? FAULT_ANSWER : FAULT_DELAY, DLOCKI_COMMAND_SELECT);
+        late->text = SAYS_LATER;
+        late->delay_ms = STALL;
+        attempt_fails(factory);
+        world_sleep(&the_world, STALL);
+
+        works_again(factory, "k");
+        assert_int_equal(seen_last(ASK)->database, 3);
+        assert_int_equal(seen_count(DLOCKI_COMMAND_SELECT), 1 + fails);
+        scene_end();
+    }
+}
+
+/* --- when a new connection helps */
+
+TEST(a_dead_path_is_replaced_at_the_first_timeout)
+{
+    connected();
+    struct call *holder = renewing(LONG_LEASE);
+    proxy_swallows(0);
+    the_dear.is_dead = true;
+    seen_next(EXTEND);
+    run(TIMEOUT + SETTLE);
+
+    assert_true(dlock_remaining_ms(&holder->lock) > LONG_LEASE - TIMEOUT);
+    scene_end();
+}
+
+TEST(a_socket_that_had_worked_is_replaced_after_five_seconds)
+{
+    connected();
+    struct call *holder = renewing(LONG_LEASE);
+    proxy_swallows(0);
+    seen_next(EXTEND);
+    run(5000 + BOUND);
+
+    assert_true(dlock_remaining_ms(&holder->lock) > LONG_LEASE - BOUND);
+    assert_int_equal(the_dear.handshakes, 2);
+    scene_end();
+}
+
+static bool survives_proxy(bool is_dear, int64_t lease_ms, int64_t outage_ms)
+{
+    dear_begin(NULL);
+    the_dear.kernel.shake = is_dear ? dear_shake : NULL;
+    struct call *holder = renewing(lease_ms);
+    proxy_swallows(outage_ms);
+    the_world.addresses[0].delay_ms = is_dear ? 0 : DLOCKI_NEVER;   /* the same timeouts */
+    run(outage_ms);
+    the_world.addresses[0].delay_ms = 0;
+    run(lease_ms);
+
+    bool survives = holder->lost == 0;
+    world_close(&the_world, holder->factory);
+    return survives;
+}
+
+TEST(patience_costs_no_lease_that_new_connections_would_keep)
+{
+    static const int64_t leases[] = {4000, 6000, LONG_LEASE};
+    for (int i = 0; i < 3; i++) {
+        assert_true(survives_proxy(true, leases[i], leases[i] - 2000));
+        for (int64_t outage_ms = 0; outage_ms < leases[i]; outage_ms += leases[i] / 40) {
+            assert_true(survives_proxy(true, leases[i], outage_ms) ||
+                        !survives_proxy(false, leases[i], outage_ms));
+        }
+    }
+}
+
+TEST(an_extend_in_the_second_half_of_a_lease_gets_a_new_socket)
+{
+    dlock_factory *factory = connected();
+    dlock_lock lock = DLOCK_INIT;
+    assert_true(dlock_acquire(factory, &lock, "k", NULL));
+    proxy_swallows(LONG_LEASE / 2);
+    while (dlock_remaining_ms(&lock) > LONG_LEASE / 2 - PAUSE - SETTLE) {
+        assert_false(dlock_extend(&lock, 0));
+    }
+
+    assert_yes(dlock_extend(&lock, 0), &lock);
+    scene_end();
+}
+
+TEST(a_proxy_that_forgets_idle_connections_costs_no_call)
+{
+    dlock_factory *factory = connected();
+    for (int i = 0; i < 4; i++) {
+        world_sleep(&the_world, STALL);
+        proxy_swallows(0);
+        struct call *call = ask_for(0, i % 2 == 0 ? ONCE : PATIENT);
+        assert_succeeds(TIMEOUT + SETTLE, call);
+        proxy_swallows(0);
+        assert_yes(dlock_release(&call->lock), &call->lock);
+    }
+
+    world_sleep(&the_world, LONG_LEASE);
+    works_again(factory, "k");
+    world_sleep(&the_world, LONG_LEASE);
+    proxy_swallows(0);
+    works_again(factory, "k");
+    scene_end();
+}
+
+TEST(the_call_after_a_timeout_gets_a_new_socket)
+{
+    const dlock_options kinds[] = {{.wait_ms = 0}, {.wait_ms = STALL}, {.retry_count = 1}};
+    for (int i = 0; i < 3; i++) {
+        dlock_factory *factory = connected();
+        proxy_swallows(0);
+        attempt_fails(factory);
+        struct call *call = ask_for(0, &kinds[i]);
+        assert_succeeds(SETTLE, call);
+        scene_end();
+    }
+}
+
+TEST(a_close_gets_a_new_socket)
+{
+    for (int pause_ms = 0; pause_ms <= STALL; pause_ms += STALL) {
+        dlock_factory *factory = connected();
+        dlock_lock lock = DLOCK_INIT;
+        hold(factory, &lock);
+        proxy_swallows(TIMEOUT + SETTLE);
+        assert_false(dlock_release(&lock));
+        run(PAUSE);
+        world_sleep(&the_world, pause_ms);
+        crowd_close(&the_crowd);
+    }
+}
+
+TEST(a_busy_caller_abandons_less_as_an_outage_lasts)
+{
+    dlock_factory *factory = connected();
+    int64_t began = the_world.now;
+    proxy_swallows(AGES);
+    while (the_world.now - began < 120000) {
+        attempt_fails(factory);
+        assert_in_range(the_world.open_sockets, 0, the_world.now - began < 35000 ? 2 : 1);
+    }
+
+    static const int waits_ms[] = {TIMEOUT, 5000, 10000, 20000, 30000, 30000};
+    assert_int_equal(the_dear.handshakes, 6);
+    for (int i = 0; i < 6; i++) {
+        int64_t waited_ms = the_world.connected_at[i + 1] - the_world.connected_at[i];
+        assert_in_range(waited_ms, waits_ms[i], waits_ms[i] + BOUND);
+    }
+    world_close(&the_world, factory);
+}
+
+TEST(a_parked_socket_does_not_hide_another_address)
+{
+    for (int has_moved = 0; has_moved < 2; has_moved++) {
+        connected();
+        struct call *holder = renewing(LONG_LEASE);
+        the_world.address_count = 2;
+        the_world.addresses[0].stopped = true;
+        the_world.addresses[0].name = has_moved ? "elsewhere" : NULL;
+        run(LONG_LEASE / 3 + BOUND);
+
+        assert_true(dlock_remaining_ms(&holder->lock) > LONG_LEASE * 2 / 3);
+        assert_int_equal(the_world.open_sockets, 2);
+        the_world.addresses[0].stopped = false;
+        scene_end();
+    }
+}
+
+/* --- the host */
+
+TEST(a_forked_child_closes_parked_sockets_without_a_reset)
+{
+    dlock_factory *factory = connected();
+    proxy_swallows(AGES);
+    attempt_fails(factory);
+    attempt_fails(factory);
+
+    the_dear.is_dead = true;
+    the_world.pid++;
+    world_close(&the_world, factory);
+    assert_int_equal(the_world.aborts, 0);
+}
+
+TEST(a_handshake_that_has_not_arrived_is_reset)
+{
+    dlock_factory *factory = dear_begin(NULL);
+    proxy_swallows(TIMEOUT);
+    the_dear.is_dead = true;
+    attempt_fails(factory);
+
+    assert_int_equal(the_world.aborts, 1);
+    scene_end();
+}
+
+TEST(without_memory_a_socket_is_closed)
+{
+    dlock_factory *factory = dear_begin(NULL);
+    factory->alloc = no_memory;
+    server_stalls(BOUND);
+    attempt_fails(factory);
+
+    assert_int_equal(the_world.open_sockets, 0);
+    works_again(factory, "k");
+    scene_end();
+}
+
+int main(void)
+{
+    return run_suite();
+}

@@ -1,0 +1,56 @@
+/* Sentinels and masters whose connections are dear to replace. */
+#include "tests/engine/sentinel/sentinels.h"
+#include "tests/harness/scripted/dear.h"
+
+static struct call *dear_holder(int64_t lease_ms)
+{
+    struct crowd *crowd = begin();
+    made_dear(crowd->factories[0]);
+    const dlock_options renewed = {.expiry_ms = lease_ms, .auto_renew = true};
+    struct call *holder = crowd_take(crowd, 0, "k", &renewed);
+
+    crowd_run(crowd, 100);
+    the_dear.handshakes = 0;
+    return holder;
+}
+
+TEST(sentinels_that_stall_get_no_new_handshake)
+{
+    struct call *holder = dear_holder(30000);
+    for (int i = 0; i < SENTINELS; i++) {
+        sentinel(i)->stopped = true;
+    }
+    world_cut_commands(&the_world);
+    crowd_run(&the_crowd, 15000);
+    for (int i = 0; i < SENTINELS; i++) {
+        sentinel(i)->stopped = false;
+    }
+    crowd_run(&the_crowd, 30000);
+
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_int_equal(the_dear.handshakes, 1);
+    crowd_close(&the_crowd);
+}
+
+TEST(a_short_lease_replaces_silent_sockets_of_sentinels)
+{
+    struct call *holder = dear_holder(4000);
+    proxy_swallows(0);
+    crowd_run(&the_crowd, 10000);
+
+    assert_true(dlock_is_acquired(&holder->lock));
+    crowd_close(&the_crowd);
+}
+
+TEST(a_parked_socket_is_not_resumed_for_another_name)
+{
+    struct call *holder = dear_holder(30000);
+    world_fault(&the_world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = 1200;
+    the_world.addresses[0].name = "renamed";
+    move_to(&the_world, 0);
+    crowd_run(&the_crowd, 13000);
+
+    assert_true(dlock_remaining_ms(&holder->lock) > 20000);
+    assert_int_equal(the_dear.handshakes, 2);
+    crowd_close(&the_crowd);
+}
