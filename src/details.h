@@ -85,6 +85,6 @@ HOW LONG A CALL TAKES
 MEMORY
     dlock_open() allocates room for 64 locks, or for config.reserve_locks. Once connected, a call
     allocates only if more locks and calls are in use at once than ever before. New connections,
-    OpenSSL, listings, clusters and quorums are among the exceptions. Memory for replies is bounded,
+    TLS, listings, clusters and quorums are among the exceptions. Memory for replies is bounded,
     whatever the server sends. See docs/reference.md.
 */

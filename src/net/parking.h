@@ -27,9 +27,11 @@ typedef struct dlocki_parking {
 } dlocki_parking;
 
 /* Declares `name`, and walks all entries, also the free ones. */
+/* NOLINTBEGIN(bugprone-macro-parentheses): a declaration has none */
 #define DLOCKI_EACH_PARKED(name, factory) \
     for (dlocki_parked *name = (factory)->parking != NULL ? (factory)->parking->all : NULL; \
          (name) != NULL && (name) < (factory)->parking->all + DLOCKI_PARKED_MAX; (name)++)
+/* NOLINTEND(bugprone-macro-parentheses) */
 
 /* --- which sockets are parked */
 

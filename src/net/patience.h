@@ -32,22 +32,23 @@ static int64_t dlocki_last_chance_ms(const dlock_factory *factory)
 }
 
 /* Does the program want to keep a lease that is about to end? If it extends the lease itself, any
- * extend in the second half may be its last. */
+ * extend in the second half may be its last, and can succeed for as long as the server has it. */
 static bool dlocki_lease_is_ending(const dlocki_record *lock)
 {
     const dlocki_record *whole = lock->_whole;
     int64_t now = lock->_factory->now;
-    bool is_stored = DLOCKI_HOLDS(lock->_phase) && lock->_phase != DLOCKI_PHASE_DEGRADED;
-    if (!is_stored || now >= lock->_valid_until || now >= whole->_valid_until) {
+    if (!DLOCKI_HOLDS(lock->_phase) || lock->_phase == DLOCKI_PHASE_DEGRADED) {
         return false;
     }
 
     int64_t left_ms = whole->_valid_until - now - lock->_factory->reserve_ms;
     bool is_short = left_ms < dlocki_last_chance_ms(lock->_factory);
     if (dlocki_renews_at(whole, now)) {
-        return is_short;
+        return is_short && now < dlocki_least(lock->_valid_until, whole->_valid_until);
     }
-    return whole->_phase == DLOCKI_PHASE_EXTEND && (is_short || left_ms < whole->_lease_ms / 2);
+
+    bool may_be_last = is_short || left_ms < whole->_lease_ms / 2;
+    return whole->_phase == DLOCKI_PHASE_EXTEND && may_be_last && now < lock->_expired_by;
 }
 
 /* A proxy may forget a connection after a certain idle time, and still acknowledge our bytes. A
@@ -84,7 +85,8 @@ static bool dlocki_call_is_short_of_time(const dlocki_link *link, const dlocki_r
 static bool dlocki_quorum_lease_is_ending(const dlocki_record *lock)
 {
     bool is_parent = lock->_quorum != NULL && !lock->_is_part;
-    return is_parent && lock->_lost_why.code != DLOCK_OK && dlocki_lease_is_ending(lock);
+    bool has_failed = lock->_phase == DLOCKI_PHASE_HELD && lock->_lost_why.code != DLOCK_OK;
+    return is_parent && has_failed && dlocki_lease_is_ending(lock);
 }
 
 static int dlocki_lock_haste(const dlocki_link *link, const dlocki_record *lock)

@@ -281,8 +281,9 @@ static bool is_urgent(const dlock_factory *factory)
     for (int i = 0; i < 2; i++) {
         DLOCKI_EACH_LOCK (lock, _in_phase, lists[i]->first) {
             int64_t left_ms = lock->_valid_until - factory->now;
-            bool extends = lock->_phase == DLOCKI_PHASE_EXTEND && left_ms < lock->_lease_ms / 2;
-            bool is_ending = left_ms > 0 && (left_ms < LAST_CHANCE_US / MS || extends);
+            bool extends = lock->_phase == DLOCKI_PHASE_EXTEND && left_ms < lock->_lease_ms / 2 &&
+                           factory->now < lock->_expired_by;
+            bool is_ending = extends || (left_ms > 0 && left_ms < LAST_CHANCE_US / MS);
             if (DLOCKI_HOLDS(lock->_phase) && is_ending) {
                 return true;
             }

@@ -18,8 +18,8 @@ children="$children $proxy"
 until_true 60 [ -s "$work/proxy" ]
 url="rediss://127.0.0.1:$(head -n 1 "$work/proxy")?tls_ca_file=$work/cert"
 
-# The job would get TERM 4 s after the renewal, when the lease still has almost 6 s.
-run 60 "$dlock" -u "$url" --lease 15 silent sh -c "kill -s USR1 $proxy; sleep 10"
+# The job would get TERM 5 s after the renewal is due, when the lease still has 4 s.
+run 60 "$dlock" -u "$url" --lease 14 silent sh -c "sleep 1; kill -s USR1 $proxy; sleep 10"
 check 'a new connection comes before the grace period' is "$status" 0
 
 echo "$passed passed, $failed failed"

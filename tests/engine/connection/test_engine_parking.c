@@ -246,6 +246,19 @@ TEST(half_a_reply_or_half_a_command_is_not_parked)
     }
 }
 
+TEST(a_greeting_that_was_sent_in_part_is_not_parked)
+{
+    dlock_factory *factory = connected();
+    struct call *holder = crowd_take(&the_crowd, 0, "renewed", RENEWED);
+    the_world.send_room = 10;
+    run(TIMEOUT + SETTLE);
+    assert_int_equal(the_world.connects, 3);
+
+    the_world.send_room = -1;
+    assert_true(dlock_is_acquired(&holder->lock));
+    world_close_clean(&the_world, factory);
+}
+
 TEST(a_login_is_repeated_only_if_its_late_reply_is_an_error)
 {
     for (int fails = 0; fails < 2; fails++) {
@@ -331,6 +344,36 @@ TEST(an_extend_in_the_second_half_of_a_lease_gets_a_new_socket)
     }
 
     assert_yes(dlock_extend(&lock, 0), &lock);
+    scene_end();
+}
+
+TEST(an_extend_gets_new_sockets_while_the_server_may_have_the_lock)
+{
+    dlock_factory *factory = connected();
+    dlock_lock lock = DLOCK_INIT;
+    hold(factory, &lock);
+    world_sleep(&the_world, LEASE / 2);
+    world_fault(&the_world, FAULT_MUTE, EXTEND);
+    the_dear.swallows_until = the_world.now + LEASE / 2;
+    while (the_world.now < the_dear.swallows_until) {
+        assert_false(dlock_extend(&lock, 0));
+    }
+
+    assert_yes(dlock_extend(&lock, 0), &lock);
+    scene_end();
+}
+
+TEST(a_waiter_keeps_the_handshake_of_its_inbox)
+{
+    connected();
+    ghost_hold(&the_world, "k", AGES);
+    the_dear.swallows_until = DLOCKI_NEVER;
+    start(PATIENT);
+    server_stalls(15000);
+    the_dear.swallows_until = 0;
+    run(15000);
+
+    assert_int_equal(the_dear.handshakes, 2);
     scene_end();
 }
 

@@ -127,6 +127,60 @@ TEST(the_renewer_completes_a_handshake_by_itself)
     peer_stop(&peer);
 }
 
+/* The program stays idle, or closes its factory, before the server runs the acquire. */
+TEST(a_grant_after_a_stall_is_released_without_another_call)
+{
+    struct peer peer;
+    struct server *server = &peer.live.server;
+    dlock_config config = trusting();
+    peer_start(&peer, &server_good, "no", "TLSv1.3");
+    for (int closes = 0; closes < 2; closes++) {
+        dlock_lock lock = DLOCK_INIT;
+        dlock_factory *factory = open_factory(peer.url, &config);
+        assert_yes(dlock_acquire(factory, &lock, "other", &waits), &lock);
+        assert_yes(dlock_release(&lock), &lock);
+        server_do(server, "FLUSHALL");
+
+        server_pause(server);
+        assert_no(dlock_acquire(factory, &lock, "k", &lease), &lock, DLOCK_UNREACHABLE);
+        dlock_close(closes ? factory : NULL);
+        server_continue(server);
+
+        server_soon(server, "EXISTS {k}:fence", 1);
+        server_soon(server, "EXISTS k", 0);
+        dlock_close(closes ? NULL : factory);
+    }
+    peer_stop(&peer);
+}
+
+/* With this minimum for the TTL, the socket drops all packets, and so all acknowledgements. */
+TEST(a_dead_path_differs_from_a_stopped_server)
+{
+    const int ttl = 255;
+    struct peer peer;
+    peer_start(&peer, &server_good, "no", "TLSv1.3");
+    server_pause(&peer.live.server);
+    dlocki_address address;
+    assert_int_equal(dlocki_system.resolve(NULL, "127.0.0.1", peer.port, &address, 1), 1);
+    struct pollfd client = {dlocki_system.connect(NULL, &address), POLLOUT, 0};
+    assert_int_equal(poll(&client, 1, 10000), 1);
+
+    assert_int_equal(dlocki_system.send(NULL, client.fd, "x", 1), 1);
+    pause_ms(500);
+    assert_false(dlocki_system.is_unheard(NULL, client.fd));
+
+    assert_int_equal(setsockopt(client.fd, IPPROTO_IP, IP_MINTTL, &ttl, sizeof ttl), 0);
+    assert_int_equal(dlocki_system.send(NULL, client.fd, "x", 1), 1);
+    for (int i = 0; i < 500 && !dlocki_system.is_unheard(NULL, client.fd); i++) {
+        pause_ms(10);
+    }
+    assert_true(dlocki_system.is_unheard(NULL, client.fd));
+
+    (void)close(client.fd);
+    server_continue(&peer.live.server);
+    peer_stop(&peer);
+}
+
 /* And the descriptor is quiet where there is nothing to do. */
 TEST(an_event_loop_drives_it)
 {
