@@ -216,7 +216,7 @@ static void dlocki_master_leave(dlocki_node *node)
         if (dlocki_is_up(links[i])) {
             dlocki_link_replace(links[i], &why);
         } else if (links[i]->state == DLOCKI_LINK_CONNECTING) {
-            dlocki_link_hang_up(links[i]);
+            dlocki_attempt_suspend(links[i]);   /* the next search may lead there again */
         }
         dlocki_link_back_off(links[i], true);
     }

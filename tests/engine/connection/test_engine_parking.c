@@ -176,6 +176,20 @@ TEST(a_late_grant_is_undone_and_answers_no_later_call)
     scene_end();
 }
 
+TEST(a_late_grant_is_undone_although_a_break_has_barred_the_link)
+{
+    dlock_factory *factory = connected();
+    world_sleep(&the_world, STALL);
+    server_stalls(STALL);
+    ask_for(0, ONCE);
+    assert_false(dlock_break(factory, "other", 0, NULL));
+
+    world_sleep(&the_world, STALL);
+    assert_int_equal(seen_count(ASK), 2);
+    assert_string_equal(world_holder(&the_world, "k"), "");
+    scene_end();
+}
+
 TEST(a_socket_that_is_given_up_stays_open_for_its_undo)
 {
     dlock_factory *factory = connected();
@@ -408,6 +422,25 @@ TEST(the_call_after_a_timeout_gets_a_new_socket)
         assert_succeeds(SETTLE, call);
         scene_end();
     }
+}
+
+TEST(sockets_that_fail_after_they_were_resumed_count_against_the_rate_limit)
+{
+    connected();
+    server_stops(&the_world);
+    ask_for(0, ONCE);
+    run(2 * TIMEOUT + PAUSE);
+
+    the_world.connects = 0;
+    for (int i = 0; i < 10; i++) {
+        server_restarts(&the_world);
+        run(SETTLE);
+        crowd_acquire(&the_crowd, 0, "other", ONCE)->on_done = crowd_pass_on;
+        run(SETTLE);
+    }
+    assert_int_equal(the_world.connects, DLOCKI_DIALS_MAX);
+    run(STALL);
+    scene_end();
 }
 
 TEST(a_close_gets_a_new_socket)

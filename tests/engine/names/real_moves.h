@@ -3,6 +3,7 @@
 #define NAMES_REAL_MOVES
 
 #include "tests/engine/names/wrong_answers.h"
+#include "tests/harness/scripted/dear.h"
 
 TEST(the_scout_tries_each_address)
 {
@@ -62,6 +63,28 @@ TEST(a_holder_that_seldom_extends_follows_a_move)
         (void)dlock_release(&lock);
         pods_end();
     }
+}
+
+/* Each call has returned before the scout is connected, so the next one begins the handshake. */
+TEST(a_handshake_that_no_call_has_driven_does_not_time_out)
+{
+    dlock_factory *factory = made_dear(begin("redis://db"));
+    works_again(factory, "k");
+    dns.takes_ms = 20;
+    server_at(NEW)->delay_ms = 500;
+    name_moves(OLD, NEW);
+    for (int i = 0; server_at(NEW)->connects == 0; i++) {
+        assert_in_range(i, 0, 3);
+        world_sleep(&the_world, 10000);
+        works_again(factory, "k");
+    }
+
+    world_sleep(&the_world, MINUTE);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(factory, &lock, "k", NULL), &lock);
+    (void)dlock_release(&lock);
+    assert_null(factory->parking);
+    pods_end();
 }
 
 /* The new server is slow, and has not worked for the first 30 s. */

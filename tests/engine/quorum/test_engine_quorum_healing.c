@@ -1,5 +1,6 @@
 /* A holder on a quorum acquires the servers that it lacks, but that never undoes a break. */
 #include "tests/engine/quorum/quorum.h"
+#include "tests/harness/scripted/dear.h"
 
 enum { DAY = 24 * HOUR, ROUNDED = 1000 /* a server's uptime */ };
 
@@ -370,6 +371,27 @@ TEST(an_earlier_break_does_not_hide_a_later_one)
     strike("+k.");
     run(RECONNECT);
     assert_false(extends(holder));
+    quorum_end();
+}
+
+static void ask_again(struct call *call)
+{
+    if (the_world.now < the_dear.swallows_until + BOUND &&
+        dlock_why(&call->lock)->code == DLOCK_UNREACHABLE) {
+        crowd_start(call, "k", ONCE);
+    }
+}
+
+/* The caller causes each dial, while the holder pauses between two renewals. */
+TEST(an_ending_lease_gets_new_sockets_although_another_call_dials)
+{
+    made_dear(quorum_begin("...", 1));
+    struct call *holder = holder_in(0, RENEWED);
+    proxy_swallows(LEASE - 2000);
+    ask_for(0, ONCE)->on_done = ask_again;
+    run(LEASE + BOUND);
+
+    assert_int_equal(holder->lost, 0);
     quorum_end();
 }
 

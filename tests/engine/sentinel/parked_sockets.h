@@ -54,3 +54,21 @@ TEST(a_parked_socket_is_not_resumed_for_another_name)
     assert_int_equal(the_dear.handshakes, 2);
     crowd_close(&the_crowd);
 }
+
+TEST(a_handshake_outlives_a_false_announcement)
+{
+    struct call *holder = dear_holder(30000);
+    the_world.addresses[0].stopped = true;
+    world_cut_commands(&the_world);
+    crowd_run(&the_crowd, 500);
+    world_push_to(&the_world, ON_SENTINEL, NULL,
+                  "*3\r\n$7\r\nmessage\r\n$14\r\n+switch-master\r\n"
+                  "$25\r\nled host0 6379 host1 6379\r\n");
+    crowd_run(&the_crowd, 5000);
+    assert_int_equal(the_dear.handshakes, 1);
+
+    the_world.addresses[0].stopped = false;
+    crowd_run(&the_crowd, 30000);
+    assert_true(dlock_is_acquired(&holder->lock));
+    crowd_close(&the_crowd);
+}

@@ -41,7 +41,7 @@ static inline bool dear_is_unheard(void *world, int fd)
 static inline dlock_factory *made_dear(dlock_factory *factory)
 {
     memset(&the_dear, 0, sizeof the_dear);
-    the_dear.kernel = fake_kernel;
+    the_dear.kernel = *factory->kernel;
     the_dear.kernel.shake = dear_shake;
     the_dear.kernel.is_unheard = dear_is_unheard;
 
