@@ -59,8 +59,17 @@ static bool dlocki_pause_is_suspect(const dlocki_link *link, int64_t pause_ms)
     return pause_ms >= dlocki_most(2 * usual_ms, DLOCKI_IDLE_MS);
 }
 
-/* The single attempt that has met the silence leaves a new socket to the next call. Otherwise the
- * handshakes after a short stall would delay further callers, until all have replaced theirs. */
+/* The handshakes of occasional callers delay further callers, until all have replaced theirs.
+ * So the attempt that has met the silence leaves a new socket to the next one. And a caller that
+ * pauses has time for a server that is busy with handshakes, and has completed ours. */
+static bool dlocki_attempt_is_short_of_time(const dlocki_link *link, const dlocki_record *call)
+{
+    bool has_paused = call->_began_at - link->calls_failed_at >= DLOCKI_CALL_PAUSE_MS;
+    bool awaits_first_lock = dlocki_is_secure(link) && !link->session.was_proven;
+    return call->_began_at > link->session.silent_since &&
+           !(dlocki_is_command_link(link) && has_paused && awaits_first_lock);
+}
+
 static bool dlocki_call_is_short_of_time(const dlocki_link *link, const dlocki_record *lock)
 {
     const dlocki_record *call = lock->_whole;
@@ -75,7 +84,7 @@ static bool dlocki_call_is_short_of_time(const dlocki_link *link, const dlocki_r
         return true;
     }
     if (!dlocki_may_retry(call)) {
-        return call->_began_at > link->session.silent_since;
+        return dlocki_attempt_is_short_of_time(link, call);
     }
     return ends_soon || dlocki_is_counted(call);
 }
@@ -84,7 +93,7 @@ static bool dlocki_call_is_short_of_time(const dlocki_link *link, const dlocki_r
  * does so only if its renewal has failed: a silent minority is no reason for haste. */
 static bool dlocki_quorum_lease_is_ending(const dlocki_record *lock)
 {
-    bool is_parent = lock->_quorum != NULL && !lock->_is_part;
+    bool is_parent = lock->_home->link_count == 0;
     bool has_failed = lock->_phase == DLOCKI_PHASE_HELD && lock->_lost_why.code != DLOCK_OK;
     return is_parent && has_failed && dlocki_lease_is_ending(lock);
 }

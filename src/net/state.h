@@ -149,6 +149,7 @@ typedef struct dlocki_link {
     bool parks;                /* park on close                                             */
     int given_up;              /* parked sockets in this outage: see net/patience.h         */
     int64_t parked_at;         /* the last one                                              */
+    int64_t calls_failed_at;   /* the last end of a connection that a call was waiting for  */
     int rebuffs;               /* inbox: consecutive connections that got no subscription   */
     int strays;                /* inbox: consecutive connections to the wrong server        */
     int64_t stray_until;       /* inbox: earliest time to replace such a connection         */

@@ -78,7 +78,7 @@ none 'api/ looks into a set-up only to open and close a factory, and for the com
         grep -vE '^src/api/(settings|open|close)\.h'
 )"
 none 'only net/link_state.h changes the state of a link' "$(
-    grep -nE -e '(->|\.)(fate|proof|on_trial|needs_ping) [|&]?= ' \
+    grep -nE -e '(->|\.)(fate|proof|worth|on_trial|needs_ping) [|&]?= ' \
         -e '(link|inbox|connection)(->|\.)(state|doubts) [|&]?= ' -e ' = DLOCKI_LINK_' $parts |
         grep -v '^src/net/link_state.h'
 )"

@@ -129,6 +129,21 @@ TEST(a_caller_keeps_its_connection_after_a_usual_pause)
     scene_end();
 }
 
+TEST(only_a_caller_that_pauses_waits_for_the_first_reply_after_a_handshake)
+{
+    for (int pauses = 0; pauses < 2; pauses++) {
+        dlock_factory *factory = dear_begin(NULL);
+        world_fault(&the_world, FAULT_STOP, ASK)->delay_ms = 3 * STALL;
+        attempt_fails(factory);
+        run(pauses ? STALL : TIMEOUT);
+        attempt_fails(factory);
+
+        assert_int_equal(the_dear.handshakes, pauses ? 1 : 2);
+        run(3 * STALL);
+        scene_end();
+    }
+}
+
 TEST(a_server_that_has_replied_late_gets_more_time)
 {
     dlock_factory *factory = connected();

@@ -376,20 +376,25 @@ TEST(an_earlier_break_does_not_hide_a_later_one)
 
 static void ask_again(struct call *call)
 {
-    if (the_world.now < the_dear.swallows_until + BOUND &&
+    if (the_world.now < the_dear.swallows_until + 2 * BOUND &&
         dlock_why(&call->lock)->code == DLOCK_UNREACHABLE) {
         crowd_start(call, "k", ONCE);
     }
 }
 
-/* The caller causes each dial, while the holder pauses between two renewals. */
+/* The caller causes each dial, while the holders pause between two renewals. A longer lease is
+ * then renewed last, and hides the short one. */
 TEST(an_ending_lease_gets_new_sockets_although_another_call_dials)
 {
     made_dear(quorum_begin("...", 1));
-    struct call *holder = holder_in(0, RENEWED);
-    proxy_swallows(LEASE - 2000);
+    struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 15000, .auto_renew = true});
+    dismiss_judge();   /* it knows only one key */
+    for (char key[] = "a"; key[0] < 'f'; key[0]++) {
+        crowd_take(&the_crowd, 0, key, &(dlock_options){.expiry_ms = 24000, .auto_renew = true});
+    }
+    proxy_swallows(12000);
     ask_for(0, ONCE)->on_done = ask_again;
-    run(LEASE + BOUND);
+    run(15000 + BOUND);
 
     assert_int_equal(holder->lost, 0);
     quorum_end();
