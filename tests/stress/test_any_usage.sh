@@ -98,7 +98,7 @@ refuses 'cannot acquire a free lock' "$(answering 'error no database')"
 refuses 'is silent; expected "acquired' 'echo ready bad 1; sleep 1000'
 refuses 'Does it flush its output?' 'sleep 1000 & sleep 1000'
 leaves_nothing 'a hung worker'
-refuses 'not proven: worker A exited' "sed -u 3q | $workers/flock.sh" --scenario calm
+refuses 'not proven: worker A exited' "sed -un '3q;p' | $workers/flock.sh" --scenario calm
 
 # --- a slow machine: no lock at all, whose first acquire takes longer than the lease ---
 

@@ -692,7 +692,7 @@ TEST(a_server_without_a_place_for_a_client_is_unreachable_until_it_has, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options waits = {.wait_ms = 400};
+    dlock_options waits = {.wait_ms = 1000};
     dlock_options longer = {.wait_ms = 20000};
     struct later later;
     server_do(&live->server, "CONFIG SET maxclients 1");
@@ -703,7 +703,7 @@ TEST(a_server_without_a_place_for_a_client_is_unreachable_until_it_has, LIVE)
     assert_in_range(refused, 1, 3);
     start = now_ms();
     assert_no(dlock_acquire(live->factory, &lock, "k", &waits), &lock, DLOCK_UNREACHABLE);
-    assert_took(start, 400, 400);
+    assert_took(start, 1000, 1000);
     refused = server_info(&live->server, "stats", "rejected_connections") - refused;
     assert_in_range(refused, 1, 20);
     later_start(&later, &live->server, 200, "CONFIG SET maxclients 100");

@@ -1142,8 +1142,8 @@ TEST(a_foreign_holders_lease_is_waited_for, LIVE)
 {
     struct live *live = live_of(state);
     static struct guest guest[1];
-    server_do(&live->server, "SET k theirs NX PX 700");
     int64_t start = now_ms();
+    server_do(&live->server, "SET k theirs NX PX 700");
     guest_arrives(&live->server, "k", guest, 0, live->factory, &patient);
     assert_true(guests_until(guest, 1, 1, 15000));
     assert_took(start, 650, 950);
