@@ -23,8 +23,12 @@ $(call TARGET,stress-network,build/release/network)
 stress-network:  ## test under network faults; needs root (STRESS_FLAGS)
 	@build/release/network $(STRESS_FLAGS)
 
-$(call PROGRAM,any,$(call C_IN,stress/any) stress/shared/servers/server.c \
-    stress/shared/servers/wall_clock.c,stress-program relay $(NEEDS_redis))
+# The suites of its judge and its plan link these parts alone.
+$(call PART,any-judge,$(call C_IN,stress/any/judge),relay)
+$(call PART,any-plan,$(call C_IN,$(addprefix stress/any/,stage story sweep)) \
+    $(addprefix stress/shared/servers/,server.c wall_clock.c),any-judge stress-program)
+$(call PROGRAM,any,$(call C_IN,stress/any stress/any/pool stress/any/report), \
+    any-plan $(NEEDS_redis))
 $(call PROGRAM,any-dlock,stress/any/workers/dlock.c)
 $(CONFIGURATIONS:%=build/%/any): build/%/any: | build/%/any-clock.so
 $(CONFIGURATIONS:%=build/%/mutex): build/%/mutex: | build/%/any-clock.so
@@ -32,7 +36,7 @@ $(CONFIGURATIONS:%=build/%/mutex): build/%/mutex: | build/%/any-clock.so
 PRELOAD_FLAGS := -std=gnu11 -Wall -Wextra -O2 -shared -fPIC
 build/%/any-clock.so: stress/any/preload/clock.c | deps
 	@mkdir -p $(@D); echo '  CC   $@'
-	$(Q)$(CC) $(PRELOAD_FLAGS) $(FATAL) -o $@ $<
+	$(Q)$(CC) $(PRELOAD_FLAGS) $(FATAL) -o $@ $< -ldl
 
 # The command goes through the environment, so that it can contain quotes and dollar signs.
 $(call TARGET,stress-any,build/release/any)

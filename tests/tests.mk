@@ -27,9 +27,7 @@ $(call SUITES,test_live_cluster test_live_quorum,node-servers openssl $(NEEDS_ce
 $(call SUITES,test_live_listing,node-servers)
 $(call SUITES,test_live_lookups,sentinel-servers)
 $(call SUITES,$(call TESTS_IN,stress),stress-mutex)
-$(call PART,any-judge,stress/any/judge.c)
-$(call SUITES,test_any_judge,stress-mutex any-judge)
-$(call PART,any-plan,$(addprefix stress/any/,sweep.c points.c strikes.c shape.c),stress-program)
+$(call SUITES,test_any_judge,any-judge)
 $(call SUITES,test_any_plan,any-plan)
 
 $(call PROGRAM,guard,tests/building/compile/calls.cc)
@@ -116,6 +114,8 @@ REST_WAITING := $(PYTHON_SUITES) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
     'tests/stress/test_any_classics.sh build/debug/any' \
     'tests/stress/test_any_sweep.sh build/debug/any' \
+    'tests/stress/test_any_verdict.sh build/debug/any' \
+    'tests/stress/test_any_mutants.sh build/debug/test_any_plan build/debug/test_any_judge' \
     'tests/stress/test_any_usage.sh build/debug/any' tests/stress/test_summary.sh \
     'tests/examples/test_python.sh build/debug/any build/debug/any-dlock build/debug/dlock' \
     'tests/stress/test_installed.sh build/debug/mutex build/debug/any' \

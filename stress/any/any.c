@@ -1,15 +1,17 @@
 /* any - tests any lock, in any language, under chosen faults. docs/any-lock.md is its manual.
  *
- * A scenario (scenarios.c) is parsed (story.c) into steps (steps.c). They are played on a stage
- * (stage.c) that has servers (backend.c), workers (worker.c), and proxies between them (gate.c).
- * All of these write to a timeline, which is then judged (judge.c) and printed (report.c).
- *
- * The sweep (sweep.c) reads the lock's requests from timelines (points.c), and writes a story for
- * each way to strike them (strikes.c). All stories run side by side (pool.c). */
-#include "stress/any/attempt.h"
-#include "stress/any/machine.h"
-#include "stress/any/scenarios.h"
-#include "stress/any/sweep.h"
+ *     story/    parses a scenario into steps, and plays them
+ *     stage/    on servers, workers and the proxies between them, which write a timeline
+ *     judge/    finds the violations in a timeline, and their causes
+ *     sweep/    reads the lock's requests from timelines, and writes a story for each fault
+ *     pool/     runs the stories side by side
+ *     report/   prints the results */
+#include "stress/any/memory.h"
+#include "stress/any/report/events.h"
+#include "stress/any/report/report.h"
+#include "stress/any/pool/machine.h"
+#include "stress/any/story/scenarios.h"
+#include "stress/any/sweep/sweep.h"
 #include "stress/shared/program/program.h"
 
 #include <fcntl.h>
@@ -24,6 +26,7 @@ enum { STORIES_MAX = 100, PROBE_MIN = 100 * MS };
 static struct {
     const char *lock;
     const char *scenario;
+    const char *skip;
     const char *accept;
     int64_t servers;
     int64_t lease_ms;
@@ -58,8 +61,10 @@ static const char usage[] =
     "  --quorum N           test a Redlock on the 3 to 9 independent servers in REDIS_URLS\n"
     "  --scenario NAME,...  run only these scenarios, runs of the sweep, or stories in files;\n"
     "                       \"sweep\" is the whole sweep, and \"stories\" all other scenarios\n"
+    "  --skip NAME,...      leave out these scenarios, and these situations or faults of the "
+    "sweep\n"
     "  --accept KIND,...    report these kinds of violation, such as expired, but do not fail\n"
-    "  --list               list the scenarios\n"
+    "  --list               list the scenarios, and the situations and faults of the sweep\n"
     "  --steps              list the steps that a story can use\n"
     "  --lease-ms N         the lease (1000)\n"
     "  --patience-ms N      how long a worker may take, beyond two leases (5000)\n"
@@ -89,6 +94,11 @@ static void list_scenarios(FILE *out)
         fprintf(out, "%18s%s%s%s\n", "", each->before,
                 *each->before != '\0' && *each->start != '\0' ? "; " : "", each->start);
     }
+
+    fprintf(out, "%18sThe faults of the sweep:\n", "");
+    for (const struct fault *each = faults; each->name != NULL; each++) {
+        fprintf(out, "%20s%s\n", "", each->name);
+    }
 }
 
 static void list_steps(FILE *out)
@@ -109,6 +119,7 @@ static void list_steps(FILE *out)
 static const struct setting options[] = {
     {"lock", .text = &settings.lock},
     {"scenario", .text = &settings.scenario},
+    {"skip", .text = &settings.skip},
     {"accept", .text = &settings.accept},
     {"list", .list = list_scenarios},
     {"steps", .list = list_steps},
@@ -205,6 +216,42 @@ static bool load_stories(void)
     return good;
 }
 
+static bool can_skip(const char *name)
+{
+    bool is_known = strikes_fault(name) != NULL ||
+                    (strikes_situation(name) != NULL && strchr(name, '/') == NULL);
+    for (const struct scenario *each = scenarios; each->name != NULL; each++) {
+        is_known = is_known || strcmp(each->name, name) == 0;
+    }
+    for (const struct choice *each = choices; each < choices + choice_count; each++) {
+        is_known = is_known || (each->situation == NULL && strcmp(each->story.name, name) == 0);
+    }
+
+    if (!is_known) {
+        complain("--skip: \"%s\" is no scenario, situation or fault of --list", name);
+    }
+    return is_known;
+}
+
+static bool check_skipped(void)
+{
+    bool good = true;
+    char *copy = settings.skip != NULL ? allocated(strdup(settings.skip)) : NULL;
+    for (char *names = copy; good && names != NULL;) {
+        good = can_skip(strsep(&names, ","));
+    }
+    free(copy);
+    return good;
+}
+
+static bool is_left_out(const struct story *story)
+{
+    const struct situation *situation = story->is_from_file ? NULL : strikes_situation(story->name);
+    return list_has(settings.skip, story->name) ||
+           (situation != NULL && (list_has(settings.skip, situation->name) ||
+                                  strikes_has_fault_in(story->name, settings.skip)));
+}
+
 static bool accept_kind(const char *name)
 {
     char kinds[TEXT_MAX] = "";
@@ -266,6 +313,8 @@ static void note_interruption(struct report *report)
 /* Returns false if no further story should run. */
 static bool take_result(struct report *report, const struct run *run, const struct subject *subject)
 {
+    report->without_redis = subject->known && !subject->uses_redis;
+
     /* A worker that got through no attempt would only waste the same time in every story. */
     bool fatal = run->timeline.ending == END_FATAL || (!subject->known && run->result != SKIPPED);
     if (!fatal || run->result == VIOLATION) {
@@ -276,7 +325,7 @@ static bool take_result(struct report *report, const struct run *run, const stru
     bool ends = fatal && stage_interrupted == 0;
     if (ends) {
         clear_progress();
-        report_timeline(stderr, run);
+        print_events(stderr, run, run->timeline.count);
         complain("%s: %s", run->story->name, run->timeline.why);
         report_end_early(report, run->timeline.why, run);
     }
@@ -286,17 +335,26 @@ static bool take_result(struct report *report, const struct run *run, const stru
     return !ends && ferror(stdout) == 0;
 }
 
+static void plan_choice(struct report *report, struct sweep *sweep, const struct choice *choice)
+{
+    if (choice->situation != NULL && list_has(settings.skip, choice->situation->name)) {
+        report->left_out[UNIT_SITUATION]++;
+    } else if (choice->situation != NULL) {
+        sweep_begin(sweep, choice->situation);
+    } else if (is_left_out(&choice->story)) {
+        report->left_out[UNIT_SCENARIO]++;
+    } else {
+        pool_add(sweep->pool, &choice->story, false);
+    }
+}
+
 /* Returns false if no further round should run. */
 static bool run_round(struct report *report, struct pool *pool)
 {
     static struct sweep sweep;
-    sweep = (struct sweep){.pool = pool};
+    sweep = (struct sweep){.pool = pool, .skip = settings.skip};
     for (const struct choice *each = choices; each < choices + choice_count; each++) {
-        if (each->situation != NULL) {
-            sweep_begin(&sweep, each->situation);
-        } else {
-            pool_add(pool, &each->story, false);
-        }
+        plan_choice(report, &sweep, each);
     }
 
     bool goes_on = true;
@@ -308,6 +366,9 @@ static bool run_round(struct report *report, struct pool *pool)
     }
     pool_clear(pool);
 
+    if (sweep.is_broken) {
+        report_end_early(report, "a run of the sweep could not be planned", NULL);
+    }
     if (sweep.has_begun) {
         sweep_end(&sweep);
         report_sweep(report, &sweep.coverage);
@@ -327,6 +388,8 @@ static int run_all(struct report *report)
         .processors = processors_available(),
         .jobs = (int)settings.jobs,
         .accepted = settings.report.accepted,
+        .on_progress = report_progress,
+        .on_repeat = report_repeat,
     };
     bool complete = true;
     for (int round = 1; complete && round <= settings.rounds; round++) {
@@ -372,7 +435,8 @@ int main(int argc, char **argv)
         complain("name a worker with --lock COMMAND, or make stress-any LOCK=COMMAND; see --help");
         return abandon();
     }
-    if (!read_accepted() || !load_stories() || !report_open(&report, &settings.report)) {
+    if (!sweep_check() || !read_accepted() || !load_stories() || !check_skipped() ||
+        !report_open(&report, &settings.report)) {
         return abandon();
     }
     return end_with(run_all(&report));

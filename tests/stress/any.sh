@@ -42,10 +42,8 @@ counts() {
 # caught SCENARIO VIOLATION
 caught() { is "$status" 1 && grep -q "^$1  *violated: .*$2" "$out" && says "JUDGE  $2: "; }
 
-# advises VIOLATION: the report has the remedy that the page gives for it.
-advises() {
-    grep -qxF "usual remedy: $(sed -n "s/^| .$1. | .* | \(.*\) |\$/\1/p" docs/any-lock.md)" "$out"
-}
+# explains TEXT: the facts below a finding, or its remedy, have this text.
+explains() { grep -E '^( {17}|usual remedy: )' "$out" | grep -qF -- "$1"; }
 
 conclude() {
     echo "$passed passed, $failed failed"

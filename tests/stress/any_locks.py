@@ -152,7 +152,34 @@ class Cached(Plain):
         return super().store()
 
 
+class Tidy(Plain):
+    """It polls, and releases after each failed attempt."""
+
+    def take(self):
+        while not super().take():
+            try:
+                self.release()
+            except OSError:
+                pass
+            self.prepare_attempt()
+            time.sleep(0.05)
+        return True
+
+    def prepare_attempt(self):
+        self.owner = os.urandom(8).hex()
+
+
 # --- bugs that need a fault at one request ---
+
+class KeepsItsOwner(Tidy):
+    def prepare_attempt(self):
+        pass
+
+
+class WatchdogStaysOff(Renewing):
+    def on_error(self):
+        WatchdogStaysOff.renew = lambda self: None
+
 
 class DeletesByItsClock(Plain):
     def release(self):
@@ -301,7 +328,41 @@ class ReleasesAfterBusy(Plain):
         return taken
 
 
+class HangsInRelease(Plain):
+    def release(self):
+        if self.key.startswith("key"):
+            time.sleep(1000)
+
+
+# --- bugs of the lease ---
+
+class RoundsDown(Plain):
+    def store(self):
+        return redis("SET", self.key, self.owner, "NX", "EX", self.lease_ms // 1000)
+
+
 # --- bugs of waiting ---
+
+class GrantsAfterLongWait(Waiting):
+    def take(self):
+        if not Plain.take(self):
+            time.sleep(self.lease * 0.4)
+            self.until = time.monotonic() + self.lease
+        return True
+
+
+class StaysBusy(Plain):
+    """Its table of local holders keeps a key after the release."""
+
+    keys = set()
+
+    def take(self):
+        return self.key not in self.keys and super().take()
+
+    def release(self):
+        self.keys.add(self.key)
+        return super().release()
+
 
 class WaitsOnlyForRelease(Waiting):
     def wait(self):

@@ -15,21 +15,21 @@ begin dlock "'$dlock' waiting" --scenario stories
 begin redlock "$control none" --quorum 3 "$roomy"
 shared_home=$home
 
-while read -r defect scenario violation; do
+while read -r defect scenario violation cause; do
     judge "$control $defect" --quorum 3 "$roomy" --scenario "$scenario" --patience-ms 200
     check "$defect: $scenario finds $violation" caught "$scenario" "$violation"
-    check "$defect: the remedy is the page's" advises "$violation"
+    check "$defect: the report explains it" explains "$cause"
 done <<END
 unanimous dead-minority starved
 patient slow-minority starved
-trusting late-minority expired
+trusting late-minority expired Read the clock
 unanimous cut-minority starved
-all-busy dead-majority false-busy
-reachable split-brain overlap
-forgetful restart-bare empty-vote
+all-busy dead-majority false-busy Report failures
+reachable split-brain overlap 1 of 3 servers
+forgetful restart-bare empty-vote its uptime
 one-vote clock-one overlap
 absolute clock-skew overlap
-untidy partial-fail starved
+untidy partial-fail starved A sent that
 END
 
 # If B is killed in the middle of an attempt, its keys stay too. Then even D cannot get the lock.
@@ -50,16 +50,17 @@ check 'each way to lose a lease takes effect, and is counted separately' \
 check 'a lock without a fence skips the test of fences' is "$(with skipped)" lose-fence
 
 collect flock
-check 'flock passes' counts 0 '7 passed, 36 skipped'
+check 'flock passes' counts 0 '8 passed, 39 skipped'
+check 'the verdict says what it covers' grep -q '^verdict: good.*did not use REDIS_URL' "$out"
 check 'the sweep is part of the default run' says 'sweep-release   skipped: the lock does not use'
 check 'a lock without a lease is not blamed' says 'stop-holder     skipped: the lock did not expire'
 
 collect dlock
-check 'dlock passes' ends 0 'verdict: good: no violation in 34 runs'
+check 'dlock passes' ends 0 'verdict: good: no violation in 37 runs'
 check 'and skips nothing' is "$(grep -cE 'skipped|not proven' "$out")" 0
 
 collect redlock
-check 'a sound Redlock passes' counts 0 '43 passed, 3 unavoidable, 1 skipped'
+check 'a sound Redlock passes' counts 0 '46 passed, 3 unavoidable, 1 skipped'
 check 'the report says that the sweep was left out' says 'that needs --scenario sweep'
 check 'and a restart excuses nothing on a quorum' \
     is "$(with unavoidable)" 'eviction clock-forward clock-bare'

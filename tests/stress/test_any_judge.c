@@ -1,9 +1,10 @@
 /* The judge of stress/any, on timelines with exact times. The lease is 1000 ms. */
-#include "stress/any/judge.h"
+#include "stress/any/judge/causes.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "tests/harness/test.h"
 
@@ -14,7 +15,14 @@ enum { A, B, C, D };
 #define FAILS(ms, who, lag_ms) {(ms) * MS, SAID_ERROR, (who), .lag = (lag_ms) * MS}
 #define FENCE(ms, who, value) {(ms) * MS, SAID_ACQUIRED, (who), .fenced = true, .fence = (value)}
 #define ON(ms, who, what, at) {(ms) * MS, (what), (who), .server = (at), .on_key = true}
-#define DELETES(ms) {(ms) * MS, SERVER_RAN, NO_WORKER, .deletes = true}
+#define RUNS(ms, who, sent_ms, what, words, ...) \
+    {(ms) * MS, SERVER_RAN, (who), .sent = (sent_ms) * MS, .effect = EFFECT_##what, .key = KEY, \
+     .text = words, __VA_ARGS__}
+#define EXPIRES(ms) {(ms) * MS, SERVER_EXPIRED, NO_WORKER, .effect = EFFECT_EXPIRES, .key = KEY}
+#define HAS(ms, left_ms) {(ms) * MS, SERVER_HAS, NO_WORKER, .left = (left_ms) * MS, .key = KEY}
+#define KEY "\"k\""
+#define SETS(ms, who, at) RUNS(ms, who, ms, SETS, "\"SET\" \"k\"", .server = (at))
+#define DELETES(ms, who, sent_ms) RUNS(ms, who, sent_ms, DELETES, "\"DEL\" \"k\"", )
 #define GETS_SLOWLY(ms, who, lag_ms) {(ms) * MS, SAID_ACQUIRED, (who), .lag = (lag_ms) * MS}
 /* clang-format on */
 #define ASKS(ms, who) AT(ms, who, ASKED_ACQUIRE)
@@ -22,7 +30,9 @@ enum { A, B, C, D };
 #define TAKES(ms, who) ASKS(ms, who), GETS((ms) + 1, who)
 #define CLAIMS(ms, who) AT(ms, who, ASKED_HELD), AT((ms) + 1, who, SAID_YES)
 #define TRIES_TO_FREE(ms, who) AT(ms, who, ASKED_RELEASE), AT((ms) + 1, who, PROXY_FORWARDED)
-#define FREES(ms, who) TRIES_TO_FREE(ms, who), DELETES((ms) + 1)
+#define FREES(ms, who) TRIES_TO_FREE(ms, who), DELETES((ms) + 1, who, (ms) + 1)
+#define STORES(ms, who) ASKS(ms, who), SETS(ms, who, 0), GETS((ms) + 1, who)
+#define B_STORES_TWO ASKS(10, B), SETS(10, B, 0), SETS(10, B, 2), GETS(11, B)
 
 #define REACHES(ms, who, at) ON(ms, who, PROXY_FORWARDED, at), ON(ms, who, SERVER_REPLIED, at)
 #define JUMPS(ms, at) AT(ms, NO_WORKER, STORY_FAULT), ON(ms, NO_WORKER, SERVER_FORGOT, at)
@@ -38,12 +48,15 @@ enum { A, B, C, D };
         assert_string_equal(findings(servers, events, count), expected); \
     } while (0)
 
+static struct ruling ruling;   /* of the last timeline */
+
 static const char *findings(int servers, struct event *events, size_t count)
 {
     static char text[TEXT_MAX];
-    struct ruling ruling;
-    struct timeline timeline = {servers, .lease = 1000 * MS, .events = events, .count = count};
+    struct timeline timeline = {servers, .lease = 1000 * MS, .events = events, .count = count,
+                                .uses_redis = true};
     judge_timeline(&timeline, &ruling);
+    causes_explain(&timeline, &ruling);
     int length = sprintf(text, "%s", ruling.doubt != NULL ? "doubt" : "");
     for (int rule = 0; rule < RULES; rule++) {
         if (ruling.breaches[rule].event != NULL) {
@@ -51,6 +64,17 @@ static const char *findings(int servers, struct event *events, size_t count)
         }
     }
     return text;
+}
+
+/* Both texts are parts. A remedy of NULL means that there must be none. */
+static void assert_explained(enum rule rule, const char *facts, const char *remedy)
+{
+    const struct breach *breach = &ruling.breaches[rule];
+    if (strstr(breach->facts, facts) == NULL) {
+        fail_msg("the facts are: %s", breach->facts);
+    }
+    assert_int_equal(breach->remedy != NULL, remedy != NULL);
+    assert_true(remedy == NULL || strstr(breach->remedy, remedy) != NULL);
 }
 
 TEST(the_tolerance_is_fixed)
@@ -72,17 +96,6 @@ TEST(a_worker_that_exits_is_sure_to_hold_only_until_its_last_line)
     FINDS("", TAKES(0, A), TAKES(100, B), AT(200, A, WORKER_EXITED));
     FINDS("overlap", TAKES(0, A), TAKES(100, B), AT(150, A, SAID_OTHER), AT(200, A, WORKER_EXITED));
     FINDS("overlap", TAKES(0, A), TAKES(100, B), AT(200, B, WORKER_EXITED));
-}
-
-TEST(only_a_delayed_release_explains_the_overlap_that_follows)
-{
-    FINDS("foreign-release", TAKES(0, A), TRIES_TO_FREE(10, A), AT(11, A, PROXY_HELD_BACK),
-          TAKES(1100, B), AT(1200, A, PROXY_ARRIVED), DELETES(1200), TAKES(1300, C),
-          CLAIMS(1400, B));
-
-    /* A's grant is false, and B's release has deleted only B's own key. */
-    FINDS("overlapforeign-release", ASKS(0, A), TAKES(1, B), AT(10, B, ASKED_RELEASE), GETS(11, A),
-          AT(12, B, PROXY_FORWARDED), DELETES(12), TAKES(20, B), CLAIMS(30, A));
 }
 
 TEST(a_lease_counts_from_the_first_request)
@@ -125,22 +138,59 @@ TEST(a_holder_is_not_stale_for_a_grant_that_it_cannot_know_of)
 
 TEST(an_overlap_after_a_late_release_is_blamed_on_it)
 {
-    FINDS("foreign-release", TAKES(0, A), TAKES(1100, B), FREES(1200, A), TAKES(1300, C));
+    FINDS("foreign-release", STORES(0, A), STORES(1100, B), FREES(1200, A), STORES(1300, C),
+          CLAIMS(1400, B));
+    assert_explained(RULE_FOREIGN_RELEASE, "B's key was removed at 1.201; A sent",
+                     "delete in one script");
 }
 
-TEST(a_release_that_has_deleted_nothing_is_not_blamed)
+TEST(a_release_that_cannot_have_freed_the_holder_is_not_blamed)
 {
-    FINDS("overlap", TAKES(0, A), TAKES(1100, B), TRIES_TO_FREE(1200, A), TAKES(1300, C));
-    FINDS("overlap", TAKES(0, A), TAKES(100, B), FREES(200, A), TAKES(300, C));
+    FINDS("overlap", STORES(0, A), STORES(1100, B), TRIES_TO_FREE(1200, A), TAKES(1300, C));
+    FINDS("overlap", STORES(0, A), STORES(1100, B), TRIES_TO_FREE(1200, A),
+          RUNS(1201, A, 1201, DELETES, "\"DEL\" \"other\"", ), TAKES(1300, C));
+    FINDS("overlap", STORES(0, A), STORES(1100, B), TRIES_TO_FREE(1200, A),
+          RUNS(1201, A, 1201, REMOVES, "\"ZREM\" \"k\" \"a\"", ), TAKES(1300, C));
+
+    /* A's grant is false, and B's release has deleted only B's own key. */
+    FINDS("overlap", ASKS(0, A), STORES(1, B), AT(10, B, ASKED_RELEASE), GETS(11, A),
+          DELETES(12, B, 12), STORES(20, B), CLAIMS(30, A));
+    assert_explained(RULE_OVERLAP, "A's acquire stored nothing", NULL);
+
+    /* B has overwritten A's key, so its release deletes its own. */
+    FINDS("overlap", STORES(0, A), STORES(100, B), FREES(200, B), STORES(300, C));
+    assert_explained(RULE_OVERLAP, "A's key was overwritten at 0.100", "one atomic command");
 }
 
 TEST(a_release_that_is_held_back_counts_when_it_arrives)
 {
-    FINDS("foreign-release", TAKES(0, A), TRIES_TO_FREE(2, A), AT(3, A, PROXY_HELD_BACK),
-          TAKES(1100, B), AT(1200, A, PROXY_ARRIVED), DELETES(1200), TAKES(1300, C));
-    FINDS("foreign-release", TAKES(0, A), TRIES_TO_FREE(2, A), AT(3, A, PROXY_HELD_BACK),
-          FAILS(4, A, 0), TAKES(1100, A), AT(1200, A, PROXY_ARRIVED), DELETES(1200),
-          TAKES(1300, B));
+    FINDS("foreign-release", STORES(0, A), TRIES_TO_FREE(2, A), FAILS(4, A, 0), ASKS(5, A),
+          STORES(1100, B), DELETES(1200, A, 3), STORES(1300, C));
+    FINDS("foreign-release", STORES(0, A), TRIES_TO_FREE(2, A), FAILS(4, A, 0), STORES(1100, A),
+          DELETES(1200, A, 3), STORES(1300, B));
+}
+
+TEST(a_late_clean_up_is_a_release_but_a_takeover_is_not)
+{
+    FINDS("foreign-release", ASKS(0, A), SETS(50, A, 0), GETS(51, A),
+          RUNS(60, A, 2, NONE, "\"GET\" \"k\"", .scripted = true),
+          RUNS(60, A, 2, DELETES, "\"DEL\" \"k\"", .scripted = true), STORES(70, B));
+    assert_explained(RULE_FOREIGN_RELEASE, "A sent that at 0.002, while acquiring", "new owner");
+
+    FINDS("overlap", STORES(0, A), ASKS(10, B), DELETES(11, B, 11), SETS(12, B, 0), GETS(13, B));
+    assert_explained(RULE_OVERLAP, "removed at 0.011; B sent", NULL);
+}
+
+TEST(a_key_that_expires_early_is_the_cause)
+{
+    FINDS("overlap", STORES(0, A), EXPIRES(500), STORES(510, B));
+    assert_explained(RULE_OVERLAP, "had expired by 0.500", "whole lease");
+}
+
+TEST(a_clock_is_blamed_only_if_the_lock_worked_before_it_jumped)
+{
+    FINDS("client-clock", AT(0, B, WORKER_SHIFTED), STORES(1, A), STORES(10, B));
+    FINDS("overlap", TAKES(0, A), TAKES(10, B), AT(20, B, WORKER_SHIFTED), TAKES(30, C));
 }
 
 /* Its client may have computed the deadline before the delay. */
@@ -178,6 +228,27 @@ TEST(a_worker_that_only_fails_is_neither_starved_nor_stuck)
           FAILS(5, D, 0), AT(7000, D, WORKER_UNSERVED));
     FINDS("stuck", ASKS(0, D), FAILS(1, D, 0), ASKS(2, D), FAILS(3, D, 0), ASKS(4, D),
           AT(5, D, SAID_BUSY), AT(7000, D, WORKER_UNSERVED));
+}
+
+#define B_FAILS_TWICE ASKS(0, B), FAILS(1, B, 0), ASKS(2, B), FAILS(3, B, 0)
+#define B_STARVES AT(7000, B, WORKER_UNSERVED), TAKES(7001, D)
+
+TEST(a_worker_that_waits_after_its_failures_has_recovered)
+{
+    FINDS("starved", B_FAILS_TWICE, ASKS(4, B), FAILS(5, B, 0), ASKS(6, B), B_STARVES);
+    assert_explained(RULE_STARVED, "B hangs in its call of 0.006", NULL);
+    FINDS("starved", B_FAILS_TWICE, ASKS(6000, B), REACHES(6001, B, 0), FAILS(6900, B, 0),
+          HAS(7000, 500), B_STARVES);
+}
+
+TEST(a_wait_in_vain_is_explained_by_the_last_write)
+{
+    FINDS("stuck", STORES(0, A), ASKS(2, D), REACHES(6990, D, 0), HAS(7000, -1),
+          AT(7000, D, WORKER_UNSERVED));
+    assert_explained(RULE_STUCK, "last written at 0.000; A sent", "Set the expiry in");
+    FINDS("stuck", STORES(0, A), ASKS(2, D), REACHES(6990, D, 0), HAS(7000, 990000),
+          AT(7000, D, WORKER_UNSERVED));
+    assert_explained(RULE_STUCK, "last written at 0.000", NULL);
 }
 
 TEST(lost_data_excuses_only_the_leases_before_it)
@@ -233,9 +304,19 @@ TEST(a_server_that_may_have_refused_does_not_count_for_the_holder)
 TEST(only_a_quorum_can_survive_a_restart_without_data)
 {
     FINDS("data-loss", TAKES(0, A), EMPTIES(5, 0), TAKES(10, B));
-    FINDS_ON(3, "empty-vote", A_HAS_TWO, EMPTIES(5, 0), TAKES(10, B));
-    FINDS_ON(3, "empty-vote", A_HAS_THREE, EMPTIES(5, 0), JUMPS(5, 1), TAKES(10, B));
+    FINDS_ON(3, "empty-vote", A_HAS_TWO, EMPTIES(5, 0), B_STORES_TWO);
+    FINDS_ON(3, "empty-vote", A_HAS_THREE, EMPTIES(5, 0), JUMPS(5, 2), B_STORES_TWO);
     FINDS_ON(3, "overlap", A_HAS_THREE, EMPTIES(5, 0), TAKES(10, B));
+}
+
+TEST(a_restart_is_blamed_only_if_that_server_was_counted_blindly)
+{
+    FINDS_ON(3, "overlap", A_HAS_TWO, EMPTIES(5, 0), STORES(10, B));
+    assert_explained(RULE_OVERLAP, "B's acquire stored a key on 1 of 3 servers", NULL);
+    FINDS_ON(3, "overlap", A_HAS_TWO, EMPTIES(5, 0), RUNS(6, B, 6, NONE, "\"info\" \"server\"", ),
+             B_STORES_TWO);
+    FINDS_ON(3, "empty-vote", A_HAS_TWO, RUNS(4, B, 4, NONE, "\"info\" \"server\"", ),
+             EMPTIES(5, 0), B_STORES_TWO);
 }
 
 TEST(a_late_minority_counts_only_if_the_library_waited_for_it)

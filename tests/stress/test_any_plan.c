@@ -1,6 +1,6 @@
 /* Which runs the sweep of stress/any plans, on timelines that are written here. Nothing is played.
  * The lease is 1000 ms. */
-#include "stress/any/sweep.h"
+#include "stress/any/sweep/sweep.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -38,15 +38,6 @@ void pool_add(struct pool *pool, const struct story *story, bool is_of_sweep)
     snprintf(plan + length, sizeof plan - length, "\n%.200s\n", story->name);
 }
 
-/* Of the steps, the sweep reads only whether the server refuses a request. */
-bool story_compose(struct story *story, const char *name, const char *text)
-{
-    *story = (struct story){.count = 1};
-    snprintf(story->name, sizeof story->name, "%s", name);
-    story->steps[0].aim.refusal = strstr(text, "refused") != NULL ? REFUSAL_OOM : REFUSAL_NONE;
-    return true;
-}
-
 static void begin(void)
 {
     static struct pool pool = {.subject.first_lease = 1000 * (int64_t)MS};
@@ -66,6 +57,153 @@ static void follow(const char *name, enum result result, struct event *events, s
 static bool is_planned(const char *part_of_name)
 {
     return strstr(plan, part_of_name) != NULL;
+}
+
+/* The runs of one request and its reply, as "FAULT/MEANWHILE ...". */
+static const char *runs_in(const char *situation, bool renews)
+{
+    static char runs[PLAN_MAX];
+    char name[TEXT_MAX];
+    assert_non_null(strikes_situation(situation));
+    snprintf(name, sizeof name, "%s/observe", situation);
+
+    begin();
+    FOLLOW(RENEWAL_RUN, PASSED, DOES(renews ? WORKER_RENEWED : SAID_OTHER));
+    FOLLOW(name, PASSED, OBSERVED, TAKES_WITH(evalsha));
+
+    size_t length = 0;
+    for (const char *at = plan; (at = strstr(at, "/evalsha/")) != NULL;) {
+        at += strlen("/evalsha/");
+        length += (size_t)sprintf(runs + length, " %.*s ", (int)strcspn(at, "\n"), at);
+    }
+    runs[length] = '\0';
+    return runs;
+}
+
+/* Each of these faults must run with each of these meanwhiles. Returns the number of pairs. */
+static int count_pairs(const char *runs, const char *names, const char *meanwhiles)
+{
+    char fault[SHAPE_MAX];
+    char meanwhile[SHAPE_MAX];
+    int count = 0;
+    for (int used = 0; sscanf(names, "%23s%n", fault, &used) == 1; names += used) {
+        const char *rest = meanwhiles;
+        for (int read = 0; sscanf(rest, "%23s%n", meanwhile, &read) == 1; rest += read) {
+            char run[TEXT_MAX];
+            snprintf(run, sizeof run, " %s/%s ", fault, meanwhile);
+            if (strstr(runs, run) == NULL) {
+                fail_msg("not planned:%s", run);
+            }
+            count++;
+        }
+    }
+    return count;
+}
+
+#define DELAYS "delay-request delay-reply"
+#define REFUSALS_ALL "noscript oom readonly busy loading"
+
+/* This repeats the tables on purpose: a test that read them would not miss what they lack. */
+static const struct {
+    unsigned activities;
+    bool needs_renewal;
+    const char *faults;
+    const char *meanwhiles;
+} expected[] = {
+    {ANY_ACTIVITY, false, DELAYS, "try half late gone"},
+    {ANY_ACTIVITY, false, "stray-request", "alone self late"},
+    {ANY_ACTIVITY, false, "lose-request " REFUSALS_ALL, "alone gone"},
+    {ANY_ACTIVITY, false, "lose-reply", "alone try late gone"},
+    {ANY_ACTIVITY, false, "half-reply", "alone"},
+    {ANY_ACTIVITY, false, "stop", "late gone"},
+    {ANY_ACTIVITY, false, "kill", "next"},
+    {ACQUIRES, false, "stray-request", "keep"},
+    {ACQUIRES | HOLDS, false, "stray-request lose-reply", "finish"},
+    {HOLDS, false, DELAYS, "quit quit-try"},
+    {HOLDS, false, "stray-request", "quit"},
+    {RELEASES, false, "lose-request lose-reply " REFUSALS_ALL, "self"},
+    {ANY_ACTIVITY, true, "lose-reply", "renew"},
+    {HOLDS | RELEASES, true, "lose-request", "renew"},
+    {HOLDS, true, REFUSALS_ALL, "renew"},
+    {HOLDS, true, "delay-request", "renew-gone"},
+};
+
+static void check_situation(const char *situation, unsigned activity)
+{
+    for (int renews = 0; renews < 2; renews++) {
+        const char *runs = runs_in(situation, renews);
+        int count = 0;
+        for (size_t i = 0; i < sizeof expected / sizeof *expected; i++) {
+            if ((expected[i].activities & activity) != 0 &&
+                (renews || !expected[i].needs_renewal)) {
+                count += count_pairs(runs, expected[i].faults, expected[i].meanwhiles);
+            }
+        }
+
+        for (; *runs != '\0'; runs++) {
+            count -= *runs == '/';
+        }
+        assert_int_equal(count, 0);
+    }
+}
+
+TEST(each_situation_gets_each_fault_with_its_meanwhiles)
+{
+    check_situation("sweep-free", ACQUIRES);
+    check_situation("sweep-release", RELEASES);
+    check_situation("sweep-hold", HOLDS);
+    check_situation("sweep-check", CHECKS);
+    check_situation("sweep-busy", ACQUIRES);
+    check_situation("sweep-handover", ACQUIRES);
+    check_situation("sweep-dead", ACQUIRES);
+    check_situation("sweep-again", ACQUIRES);
+    assert_null(situations[8].name);
+}
+
+TEST(the_tables_have_no_misspelt_step)
+{
+    assert_true(sweep_check());
+}
+
+/* The run must have these steps in a row. */
+static void check_steps(const char *name, const char *steps)
+{
+    struct story story;
+    char text[PLAN_MAX] = "";
+    assert_true(strikes_load(&story, name));
+    for (int i = 0; i < story.count; i++) {
+        sprintf(text + strlen(text), "%s; ", story.steps[i].text);
+    }
+    if (strstr(text, steps) == NULL) {
+        fail_msg("%s is: %s", name, text);
+    }
+}
+
+TEST(a_run_plays_what_its_name_says)
+{
+    check_steps("sweep-busy/del/stray-request/keep",
+                "C acquires; A's request del will outlive its connection; A starts to acquire; "
+                "the fault hits A; C releases; A acquires again; the lock is examined");
+    check_steps("sweep-dead/get/stop/late",
+                "C is killed; 1.1 leases pass; A's reply to get will be delayed; "
+                "A starts to acquire; the fault hits A; A is stopped while it waits; "
+                "A's requests are held back; 1.1 leases pass; B acquires");
+    check_steps("sweep-again/set/half-reply/alone",
+                "A releases; A's reply to set will be cut in half");
+    check_steps("sweep-free/set/kill/next", "the fault hits A; A is killed");
+    check_steps("sweep-free/set/lose-reply/gone", "held back; B takes over; B releases");
+    check_steps("sweep-free/set/delay-reply/try", "held back; B tries");
+    check_steps("sweep-hold/set/oom/renew", "A releases; A acquires; A should renew");
+    check_steps("sweep-hold/set/delay-request/quit-try", "A starts to release; A goes on; B tries");
+}
+
+TEST(a_skipped_fault_is_counted_and_not_planned)
+{
+    begin();
+    sweep.skip = "calm,stop,busy";
+    FOLLOW("sweep-busy/observe", PASSED, OBSERVED, TAKES_WITH(set));
+    assert_false(is_planned("/stop/") || is_planned("/busy/"));
+    assert_int_equal(sweep.coverage.left_out, 4);
 }
 
 TEST(a_polling_loop_is_struck_once_and_so_is_the_round_that_wins)

@@ -5,22 +5,25 @@
 dlock=$(realpath "${2:?the second argument is the worker, such as build/debug/any-dlock}")
 . "$(dirname "$0")/any.sh"
 
-while read -r defect scenario violation; do
+judge "$control no-lock" --scenario calm
+check 'no-lock: calm finds overlap' caught calm overlap
+check 'no-lock: without evidence there is no remedy' eval '! says remedy'
+
+while read -r defect scenario violation cause; do
     judge "$control $defect" --scenario "$scenario" --patience-ms 200
     check "$defect: $scenario finds $violation" caught "$scenario" "$violation"
-    check "$defect: the remedy is the page's" advises "$violation"
+    check "$defect: the report explains it" explains "$cause"
 done <<END
-no-lock calm overlap
-short full-lease overlap
-any-owner stop-holder foreign-release
-two-step late-release foreign-release
-endless kill-holder stuck
-sleepy calm starved
-all-busy cut-request false-busy
-all-errors calm false-error
-trusting late-reply expired
+short full-lease overlap Store the whole lease
+any-owner stop-holder foreign-release delete in one script
+two-step late-release foreign-release delete in one script
+endless kill-holder stuck Set the expiry in
+sleepy calm starved B hangs
+all-busy cut-request false-busy Report failures
+all-errors calm false-error Report it as busy
+trusting late-reply expired Read the clock
 END
-for line in 'A      > acquire' 'server runs "SET"' 'proxy  delays that reply' 'A      < acquired'
+for line in 'A      > acquire' 'server runs for A: "SET"' 'proxy  delays that reply' 'A      < acquired'
 do
     check "the timeline has: $line" says "$line"
 done

@@ -13,6 +13,9 @@ sha=$(printf %s "return redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2])
     sha1sum | cut -c 1-40)
 script=evalsha-$(echo "$sha" | cut -c 1-4)
 
+release=eval-4096
+renewal=eval-9297
+
 # A run has three workers. Each further one is a new A on a server that was kept.
 notes="echo >>\$LOCK_DIR/starts; [ \$(wc -l <\$LOCK_DIR/starts) -le 3 ] ||
     redis-cli -u \$REDIS_URL script exists $sha >>'$work/cached'"
@@ -23,25 +26,26 @@ shared_home=$home
 
 # --- single runs
 
-# The lock with the bug, the run that catches it, and the violation. A bug may show only within a
-# part of the lease, so that is long.
-bugs="DeletesByItsClock sweep-release/del/delay-request/late foreign-release
-DeletesByItsClock sweep-release/del/stray-request/late foreign-release
-TakesOverBlindly sweep-dead/del/delay-request/try overlap
-NeverReloads sweep-free/$script/noscript/alone no-recovery
-CountsAResend sweep-free/set/lose-reply/finish starved
-RenewsWhenChecked sweep-check/psetex/delay-request/late foreign-release
-TrustsAfterSlowRelease sweep-handover/set/delay-reply/late expired
-NeverReleases sweep-free/set/kill/next starved"
+# The lock with the bug, the run that catches it, the violation, and a part of the explanation. A bug
+# may show only within a part of the lease, so that is long.
+bugs="DeletesByItsClock sweep-release/del/delay-request/late foreign-release delete in one script
+DeletesByItsClock sweep-release/del/stray-request/late foreign-release delete in one script
+TakesOverBlindly sweep-dead/del/delay-request/try overlap A sent that
+NeverReloads sweep-free/$script/noscript/alone no-recovery Send the script again
+CountsAResend sweep-free/set/lose-reply/finish starved End the renewals
+RenewsWhenChecked sweep-check/psetex/delay-request/late overlap renew in one script
+TrustsAfterSlowRelease sweep-handover/set/delay-reply/late expired Read the clock
+NeverReleases sweep-free/set/kill/next starved End the renewals
+KeepsItsOwner sweep-busy/$release/stray-request/keep foreign-release new owner"
 echo "$bugs" | cat -n >"$work/bugs"
 
-while read -r number bug one violation; do
+while read -r number bug one violation cause; do
     begin "$number" "$lock $bug" --scenario "$one" --lease-ms 3000 --patience-ms 200
 done <"$work/bugs"
-while read -r number bug one violation; do
+while read -r number bug one violation cause; do
     collect "$number"
     check "$bug: $one finds $violation" caught "$one" "$violation"
-    check "$bug: the remedy is the page's" advises "$violation"
+    check "$bug: the report explains it" explains "$cause"
 done <"$work/bugs"
 check 'NeverReleases: the lock is not called stuck while a worker lives' \
     grep -q 'next  *violated: starved' "$work/8.out"
@@ -68,6 +72,11 @@ passes Stamped sweep-dead/setnx.2/delay-request/try sweep-busy/setnx/delay-reque
     sweep-dead/get/stop/late
 passes Renewing sweep-free/set/lose-reply/finish sweep-free/set/stray-request/self \
     sweep-free/set/delay-reply/pause-200 sweep-free/set/kill/next
+passes Tidy sweep-busy/$release/stray-request/keep
+passes Renewing sweep-hold/$renewal/lose-reply/renew sweep-hold/$renewal/delay-request/renew-gone
+check 'a watchdog that goes on gets no note' eval '! says no-renewal'
+passes WatchdogStaysOff sweep-hold/$renewal/lose-reply/renew
+check 'one that stays off does' says 'note no-renewal'
 passes Cached "sweep-free/$script/noscript/set/delay-reply/late"
 
 judge "$control none" --quorum 3 "$roomy" --scenario sweep-free/bare/set/lose-reply/alone

@@ -21,7 +21,7 @@ reported() {
     said=$(sed -n '/^verdict: /{ s/^verdict: //p; q; }' "$out")
     python3 -c 'import sys, xml.etree.ElementTree as tree; tree.parse(sys.argv[1])' "$junit" &&
         grep -q "<testsuite .* failures=\"$1\" errors=\"$2\"" "$junit" &&
-        is "$(head -n 1 "$markdown")" "## any: ${said:-the run did not finish}"
+        is "$(head -n 1 "$markdown" | tr -d '`')" "## any: ${said:-the run did not finish}"
 }
 
 # --- options ---

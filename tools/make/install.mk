@@ -99,7 +99,8 @@ install-stress:  ## install dlock-stress and dlock-stress-any in DESTDIR/PREFIX
 	@set -e; umask 022; $(ROOT); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
 	if ! { $(call GET,mutex,$(STRESS_SOURCES)) && \
 	    $(call GET,any,$(STRESS_SOURCES)) && \
-	    $(CC) $(PRELOAD_FLAGS) -o "$$work/clock" stress/any/preload/clock.c; } >"$$work/log" 2>&1; \
+	    $(CC) $(PRELOAD_FLAGS) -o "$$work/clock" stress/any/preload/clock.c -ldl; } \
+	    >"$$work/log" 2>&1; \
 	then $(WHY_NOT_BUILT); echo "dlock-stress was not installed: $$why" >&2; exit 1; fi; \
 	mkdir -p "$$root/bin" "$$root/lib/dlock"; \
 	install -m 755 "$$work/mutex" "$$root/bin/dlock-stress"; \

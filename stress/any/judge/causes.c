@@ -1,0 +1,394 @@
+#include "stress/any/judge/causes.h"
+
+#include "stress/any/judge/evidence.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+static const char renew_atomically[] = "Compare the owner and renew in one script.";
+
+/* The breach that is being explained. */
+struct inquiry {
+    const struct timeline *timeline;
+    struct breach *breach;
+    const struct event *event;
+    int worker;   /* of that event */
+    char name;
+};
+
+__attribute__((format(printf, 2, 3))) static void state(const struct inquiry *inquiry,
+                                                        const char *format, ...)
+{
+    char *facts = inquiry->breach->facts;
+    size_t used = strlen(facts);
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(facts + used, TEXT_MAX - used, format, arguments);
+    va_end(arguments);
+}
+
+/* The command that the same server ran before this one, or NULL. */
+static const struct event *command_before(const struct inquiry *inquiry, const struct event *event)
+{
+    const struct event *each = event;
+    do {
+        each = last_event(inquiry->timeline, each, event->worker, SERVER_RAN, SERVER_RAN);
+    } while (each != NULL && each->server != event->server);
+    return each;
+}
+
+static void cite_one(struct breach *breach, const struct event *event)
+{
+    if (event != NULL && breach->cited_count < CITED_MAX && !breach_cites(breach, event)) {
+        breach->cited[breach->cited_count++] = event;
+    }
+}
+
+/* The call of a script shows the owner that the client has passed. */
+static void cite(const struct inquiry *inquiry, const struct event *event)
+{
+    cite_one(inquiry->breach, event);
+    while (event != NULL && event->scripted) {
+        event = command_before(inquiry, event);
+    }
+    cite_one(inquiry->breach, event);
+}
+
+static const struct event *last_of(const struct inquiry *inquiry, enum event_kind first,
+                                   enum event_kind last)
+{
+    return last_event(inquiry->timeline, inquiry->event, inquiry->worker, first, last);
+}
+
+static const struct event *last_own_write(const struct inquiry *inquiry)
+{
+    const struct event *each = inquiry->event;
+    do {
+        each = last_event(inquiry->timeline, each, inquiry->worker, SERVER_RAN, SERVER_RAN);
+    } while (each != NULL && each->effect == EFFECT_NONE);
+    return each;
+}
+
+static void state_sender(const struct inquiry *inquiry, const struct event *command)
+{
+    static const char *const errands[] = {
+        [ERRAND_UNKNOWN] = "",
+        [ERRAND_ACQUIRE] = ", while acquiring",
+        [ERRAND_HOLD] = ", as a holder",
+        [ERRAND_RELEASE] = ", in or after its release",
+        [ERRAND_NONE] = ", after a failed acquire",
+    };
+    if (command->worker != NO_WORKER) {
+        state(inquiry, "; %c sent that at %.3f%s", worker_letter(command->worker),
+              in_seconds(command->sent), errands[errand_of(inquiry->timeline, command)]);
+    }
+}
+
+/* ---------------------------------------------------------------------------------- two holders */
+
+static struct fate cite_fate(const struct inquiry *inquiry, const struct event *grant)
+{
+    struct fate fate = fate_of(inquiry->timeline, grant, inquiry->event);
+    cite(inquiry, fate.end);
+    cite(inquiry, fate.write);
+    cite_one(inquiry->breach, fate.store);
+    return fate;
+}
+
+static void state_end(const struct inquiry *inquiry, const struct fate *fate)
+{
+    char holder = worker_letter(fate->store->worker);
+    double time = in_seconds(fate->end->time);
+    if (fate->end->effect == EFFECT_EXPIRES) {
+        state(inquiry, "%c's key had expired by %.3f, after its last write at %.3f", holder, time,
+              in_seconds(fate->write->time));
+        state_sender(inquiry, fate->write);
+    } else {
+        state(inquiry, "%c's key was %s at %.3f", holder,
+              fate->end->effect == EFFECT_SETS ? "overwritten" : "removed", time);
+        state_sender(inquiry, fate->end);
+    }
+}
+
+static void state_stores(const struct inquiry *inquiry, const struct fate fates[2])
+{
+    int servers = inquiry->timeline->servers;
+    for (int i = 0; i < 2; i++) {
+        state(inquiry, "%s%c's acquire stored ", i > 0 ? ", and " : "",
+              worker_letter(inquiry->breach->grants[i]->worker));
+        if (fates[i].store == NULL) {
+            state(inquiry, "nothing");
+        } else if (servers > 1) {
+            state(inquiry, "a key on %d of %d servers", size_of(fates[i].stored), servers);
+        } else {
+            state(inquiry, "%s", fates[i].store->key);
+        }
+    }
+}
+
+/* Returns the fate that let the second holder in. It has no end if neither key was lost. */
+static struct fate explain_holders(const struct inquiry *inquiry)
+{
+    const struct event *const *grants = inquiry->breach->grants;
+    const struct fate fates[] = {cite_fate(inquiry, grants[0]), cite_fate(inquiry, grants[1])};
+    const struct fate *lost = &fates[fates[0].end == NULL];
+
+    if (lost->end != NULL) {
+        state_end(inquiry, lost);
+    } else {
+        state_stores(inquiry, fates);
+    }
+    return *lost;
+}
+
+/* A script that overwrites a key is atomic already, and its mistake is not visible from here. */
+static const char *explain_overlap(const struct inquiry *inquiry)
+{
+    struct fate fate = explain_holders(inquiry);
+    if (fate.end == NULL) {
+        return NULL;
+    }
+    if (fate.end->effect == EFFECT_EXPIRES) {
+        bool is_own =
+            fate.write->worker == fate.store->worker && fate.write->sent >= fate.store->sent;
+        return is_own ? "Store the whole lease, rounded up, and as a duration." : NULL;
+    }
+    if (fate.end->effect != EFFECT_SETS || fate.end->scripted) {
+        return NULL;
+    }
+
+    enum errand errand = errand_of(inquiry->timeline, fate.end);
+    if (errand == ERRAND_ACQUIRE) {
+        return "Acquire, or take over, with one atomic command.";
+    }
+    return errand == ERRAND_HOLD ? renew_atomically : NULL;
+}
+
+/* A release that has compared the owner atomically has found its own. */
+static const char *explain_foreign_release(const struct inquiry *inquiry)
+{
+    struct fate fate = explain_holders(inquiry);
+    if (!fate_is_release(inquiry->timeline, &fate)) {
+        return NULL;
+    }
+
+    const struct event *end = fate.end;
+    const struct event *before = command_before(inquiry, end);
+    cite_one(inquiry->breach, before);
+    if (end->scripted) {
+        bool has_compared = before != NULL && is_command(before, "\"GET\"");
+        return has_compared ? "Use a new owner for each attempt, and compare all of it." : NULL;
+    }
+
+    bool is_plain = is_command(end, "\"DEL\"") || is_command(end, "\"UNLINK\"");
+    bool is_watched = before != NULL && is_command(before, "\"MULTI\"");
+    return is_plain && !is_watched ? "Compare the owner and delete in one script." : NULL;
+}
+
+static const char *explain_expired(const struct inquiry *inquiry)
+{
+    struct fate fate = explain_holders(inquiry);
+    bool is_late_grant = inquiry->event->kind == SAID_ACQUIRED && fate.end != NULL &&
+                         fate.store->worker == inquiry->worker;
+    return is_late_grant ? "Read the clock before the request, and again before you trust the lock."
+                         : NULL;
+}
+
+static const char *explain_stale_hold(const struct inquiry *inquiry)
+{
+    const struct event *write = last_own_write(inquiry);
+    explain_holders(inquiry);
+    cite(inquiry, write);
+    if (write == NULL) {
+        return NULL;
+    }
+
+    if (write > inquiry->breach->grants[1]) {
+        *inquiry->breach->facts = '\0';
+        state(inquiry, "the key was written at %.3f, after that grant", in_seconds(write->time));
+        state_sender(inquiry, write);
+        bool is_new_acquire = strstr(write->text, "\"NX\"") != NULL;
+        return write->scripted || is_new_acquire ? NULL : renew_atomically;
+    }
+
+    /* A holder that has just asked the server has not trusted its clock. */
+    const struct event *call = open_call(inquiry->timeline, inquiry->event);
+    const struct event *reply = last_of(inquiry, SERVER_REPLIED, SERVER_REPLIED);
+    bool has_asked = reply != NULL && reply > call;
+    bool had_its_lease =
+        inquiry->breach->grants[1]->time >= write->sent + inquiry->timeline->lease * 9 / 10;
+    cite(inquiry, reply);
+    return had_its_lease && !has_asked
+               ? "Trust the lock for one lease from the last request that stored or renewed it."
+               : NULL;
+}
+
+/* -------------------------------------------------------------------------------------- waiters */
+
+static const struct event *last_write_to(const struct inquiry *inquiry, const struct event *key)
+{
+    for (const struct event *each = key; each > inquiry->timeline->events;) {
+        each--;
+        bool fits = key->kind != SERVER_HAS ||
+                    (each->server == key->server && strcmp(each->key, key->key) == 0);
+        if (each->effect != EFFECT_NONE && fits) {
+            return each;
+        }
+    }
+    return NULL;
+}
+
+/* Returns true if the waiter no longer asks the server. */
+static bool state_silence(const struct inquiry *inquiry)
+{
+    const struct event *call = open_call(inquiry->timeline, inquiry->event);
+    const struct event *request = last_of(inquiry, PROXY_FORWARDED, PROXY_PASSED);
+    int64_t long_ago = inquiry->event->time - inquiry->timeline->lease * 3 / 2;
+    int64_t requested = request != NULL ? request->time : 0;
+    if (requested > long_ago) {
+        return false;
+    }
+
+    cite(inquiry, last_of(inquiry, SERVER_RAN, SERVER_RAN));
+    cite(inquiry, last_of(inquiry, SERVER_REPLIED, SERVER_REPLIED));
+    if (call != NULL && call->time <= long_ago) {
+        cite(inquiry, call);
+        state(inquiry, "%c hangs in its call of %.3f", inquiry->name, in_seconds(call->time));
+    } else {
+        state(inquiry, "%c keeps answering", inquiry->name);
+    }
+    state(inquiry, ", without a request since %.3f", in_seconds(requested));
+    return true;
+}
+
+static const char *remedy_for_key(const struct inquiry *inquiry, const struct event *key,
+                                  const struct event *write)
+{
+    if (key->left < 0) {
+        return write->effect == EFFECT_SETS ? "Set the expiry in the command that writes the key."
+                                            : NULL;
+    }
+
+    bool is_recent = write->time > key->time - inquiry->timeline->lease;
+    enum errand errand = errand_of(inquiry->timeline, write);
+    if (write->effect != EFFECT_TIMES || !is_recent || key->time < 2 * inquiry->timeline->lease) {
+        return NULL;
+    }
+    if (errand == ERRAND_ACQUIRE && write->worker == LAST_WORKER) {
+        return "Set the expiry only if the acquire has succeeded.";
+    }
+    return errand == ERRAND_RELEASE ? "End the renewals in every release, even if it fails." : NULL;
+}
+
+/* The keys that exist come right before the event, on each server the last that was written first. */
+static const char *explain_wait(const struct inquiry *inquiry)
+{
+    bool is_silent = state_silence(inquiry);
+    const struct event *key = inquiry->event;
+    bool has_several = false;
+    while (key > inquiry->timeline->events && key[-1].kind == SERVER_HAS) {
+        key--;
+        has_several = has_several || strcmp(key->key, inquiry->event[-1].key) != 0;
+        cite(inquiry, key);
+        cite(inquiry, last_write_to(inquiry, key));
+    }
+
+    const struct event *write = last_write_to(inquiry, key);
+    cite(inquiry, write);
+    if (key == inquiry->event) {
+        state(inquiry, "%sno server that replies has a key", is_silent ? "; " : "");
+        return NULL;
+    }
+    if (is_silent || write == NULL) {
+        return NULL;
+    }
+
+    state(inquiry, "%s was last written at %.3f", key->key, in_seconds(write->time));
+    state_sender(inquiry, write);
+    return has_several ? NULL : remedy_for_key(inquiry, key, write);
+}
+
+static const char *explain_no_recovery(const struct inquiry *inquiry)
+{
+    const struct event *reply = last_of(inquiry, SERVER_REPLIED, SERVER_REPLIED);
+    cite(inquiry, reply);
+    cite(inquiry, last_of(inquiry, SAID_ERROR, SAID_ERROR));
+
+    bool lacks_script = reply != NULL && strstr(reply->text, "-NOSCRIPT") != NULL;
+    return !state_silence(inquiry) && lacks_script ? "Send the script again after NOSCRIPT." : NULL;
+}
+
+static const char *explain_false_busy(const struct inquiry *inquiry)
+{
+    const struct event *write = last_own_write(inquiry);
+    const struct event *reply = last_of(inquiry, SERVER_REPLIED, SERVER_REPLIED);
+    cite(inquiry, write);
+    if (write != NULL && inquiry->timeline->servers == 1) {
+        state(inquiry, "%c itself wrote the key at %.3f", inquiry->name, in_seconds(write->time));
+        return NULL;
+    }
+
+    bool had_fault =
+        last_event(inquiry->timeline, inquiry->event, NO_WORKER, STORY_FAULT, STORY_FAULT) != NULL;
+    bool has_failed = reply == NULL || !reply->on_key || inquiry->timeline->servers > 1;
+    return had_fault && has_failed ? "Report failures as errors." : NULL;
+}
+
+/* ------------------------------------------------------------------------------------ all kinds */
+
+static const char *explain_client_clock(const struct inquiry *inquiry)
+{
+    for (int i = 0; i < WORKERS; i++) {
+        cite(inquiry,
+             last_event(inquiry->timeline, inquiry->event, i, WORKER_SHIFTED, WORKER_SHIFTED));
+    }
+    if (inquiry->breach->grants[0] == NULL || explain_holders(inquiry).end == NULL) {
+        return NULL;
+    }
+    return "Use the server's time for keys, and a monotonic clock in the client.";
+}
+
+/* Returns the remedy, or NULL. */
+static const char *explain(const struct inquiry *inquiry, enum rule rule)
+{
+    switch (rule) {
+    case RULE_OVERLAP:
+        return explain_overlap(inquiry);
+    case RULE_EXPIRED:
+        return explain_expired(inquiry);
+    case RULE_STALE_HOLD:
+        return explain_stale_hold(inquiry);
+    case RULE_FOREIGN_RELEASE:
+        return explain_foreign_release(inquiry);
+    case RULE_EMPTY_VOTE:
+        explain_holders(inquiry);
+        return "Do not count a server until its uptime exceeds the longest lease.";
+    case RULE_STUCK:
+    case RULE_STARVED:
+        return explain_wait(inquiry);
+    case RULE_NO_RECOVERY:
+        return explain_no_recovery(inquiry);
+    case RULE_FALSE_BUSY:
+        return explain_false_busy(inquiry);
+    case RULE_FALSE_ERROR:
+        return "Report it as busy.";
+    case RULE_CLIENT_CLOCK:
+        return explain_client_clock(inquiry);
+    default:
+        return NULL;
+    }
+}
+
+void causes_explain(const struct timeline *timeline, struct ruling *ruling)
+{
+    for (int rule = 0; rule < RULES && timeline->uses_redis && !timeline->lacks_traffic; rule++) {
+        struct breach *breach = &ruling->breaches[rule];
+        const struct event *event = breach->event;
+        if (event != NULL) {
+            const struct inquiry inquiry = {timeline, breach, event, event->worker,
+                                            worker_letter(event->worker)};
+            breach->remedy = explain(&inquiry, (enum rule)rule);
+        }
+    }
+}

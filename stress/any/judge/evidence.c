@@ -1,0 +1,198 @@
+#include "stress/any/judge/evidence.h"
+
+#include <string.h>
+#include <strings.h>
+
+enum { FATES_MAX = 4 * SERVERS_MAX };
+
+const struct event *last_event(const struct timeline *timeline, const struct event *before,
+                               int worker, enum event_kind first, enum event_kind last)
+{
+    for (const struct event *each = before; each > timeline->events;) {
+        each--;
+        if (each->worker == worker && each->kind >= first && each->kind <= last) {
+            return each;
+        }
+    }
+    return NULL;
+}
+
+bool is_command(const struct event *event, const char *words)
+{
+    const char *text = strchr(event->text, '"');
+    return event->kind == SERVER_RAN && text != NULL &&
+           strncasecmp(text, words, strlen(words)) == 0;
+}
+
+enum errand errand_of(const struct timeline *timeline, const struct event *command)
+{
+    enum errand errand = ERRAND_UNKNOWN;
+    for (const struct event *each = timeline->events; each < command && each->time <= command->sent;
+         each++) {
+        if (each->worker != command->worker) {
+            continue;
+        }
+        if (each->kind == ASKED_ACQUIRE) {
+            errand = ERRAND_ACQUIRE;
+        } else if (each->kind == ASKED_RELEASE) {
+            errand = ERRAND_RELEASE;   /* a library may answer first, and send its request later */
+        } else if (each->kind == SAID_ACQUIRED) {
+            errand = ERRAND_HOLD;
+        } else if (errand == ERRAND_ACQUIRE &&
+                   (each->kind == SAID_BUSY || each->kind == SAID_ERROR)) {
+            errand = ERRAND_NONE;
+        }
+    }
+    return errand;
+}
+
+/* --------------------------------------------------------------------------- the keys of a hold */
+
+struct fates {
+    struct fate of_key[FATES_MAX];   /* without a store, the entry is free */
+};
+
+static bool changes(const struct event *event, const struct event *store)
+{
+    bool is_same_key = event->effect == EFFECT_DELETES ? strstr(event->text, store->key) != NULL
+                                                       : strcmp(event->key, store->key) == 0;
+    return event->server == store->server && is_same_key;
+}
+
+/* Before a grant, other workers may rightly remove the waiter from a queue. */
+static bool ends(const struct event *event, const struct event *store, const struct event *grant)
+{
+    const char *member = strrchr(event->text, ' ');
+    switch (event->effect) {
+    case EFFECT_SETS:
+        return event->worker != grant->worker || event->sent < store->sent;
+    case EFFECT_REMOVES:
+        return event > grant && member != NULL && strstr(store->text, member) != NULL;
+    case EFFECT_EMPTIES:
+        return event > grant || event->worker == grant->worker;
+    default:
+        return event->effect == EFFECT_DELETES || event->effect == EFFECT_EXPIRES;
+    }
+}
+
+static void follow_store(struct fates *fates, const struct event *store)
+{
+    struct fate *entry = NULL;
+    for (struct fate *each = fates->of_key; each < fates->of_key + FATES_MAX; each++) {
+        if (each->store != NULL ? changes(store, each->store) : entry == NULL) {
+            entry = each;
+        }
+    }
+    if (entry != NULL) {
+        *entry = (struct fate){.store = store, .write = store};
+    }
+}
+
+static void follow_change(struct fate *fate, const struct event *event, const struct event *grant)
+{
+    if (fate->store == NULL || fate->end != NULL || !changes(event, fate->store)) {
+        return;
+    }
+
+    bool is_own_undo =
+        event->worker == grant->worker && event->sent >= fate->store->sent && event < grant;
+    if (!ends(event, fate->store, grant)) {
+        fate->write = event;
+    } else if (is_own_undo) {
+        *fate = (struct fate){0};
+    } else {
+        fate->end = event;
+    }
+}
+
+static bool ended_first(const struct fate *fate, const struct fate *other)
+{
+    return fate->end != NULL && (other->end == NULL || fate->end < other->end);
+}
+
+struct fate fate_of(const struct timeline *timeline, const struct event *grant,
+                    const struct event *until)
+{
+    const struct event *call =
+        last_event(timeline, grant, grant->worker, ASKED_ACQUIRE, ASKED_ACQUIRE);
+    struct fates fates = {0};
+    for (const struct event *each = call; each != NULL && each < until; each++) {
+        bool is_of_call =
+            each->worker == grant->worker && each->sent >= call->time && each->sent <= grant->time;
+        if (is_of_call && (each->effect == EFFECT_SETS || each->effect == EFFECT_ADDS)) {
+            follow_store(&fates, each);
+            continue;
+        }
+        for (int i = 0; i < FATES_MAX && each->effect != EFFECT_NONE; i++) {
+            follow_change(&fates.of_key[i], each, grant);
+        }
+    }
+
+    struct fate first = {0};
+    server_set stored = 0;
+    for (const struct fate *each = fates.of_key; each < fates.of_key + FATES_MAX; each++) {
+        if (each->store != NULL) {
+            stored |= 1U << each->store->server;
+            first = first.store == NULL || ended_first(each, &first) ? *each : first;
+        }
+    }
+    first.stored = stored;
+    return first;
+}
+
+bool fate_is_release(const struct timeline *timeline, const struct fate *fate)
+{
+    const struct event *end = fate->end;
+    if (end == NULL || end->worker == NO_WORKER || end->effect == EFFECT_SETS) {
+        return false;
+    }
+    if (end->worker == fate->store->worker) {
+        return end->sent < fate->store->sent;
+    }
+    return errand_of(timeline, end) == ERRAND_RELEASE;
+}
+
+/* ------------------------------------------------------------------------------ other questions */
+
+/* Some clients send a plain INFO on each connection, only to see whether the server is loading. */
+server_set uptimes_read(const struct timeline *timeline, const struct event *grant)
+{
+    server_set read = 0;
+    for (const struct event *each = timeline->events; each < grant; each++) {
+        const char *words = each->scripted ? "\"INFO\"" : "\"INFO\" \"server\"";
+        if (each->kind == SERVER_EMPTIED) {
+            read &= ~(1U << each->server);
+        } else if (each->worker == grant->worker && is_command(each, words)) {
+            read |= 1U << each->server;
+        }
+    }
+    return read;
+}
+
+const struct event *open_call(const struct timeline *timeline, const struct event *event)
+{
+    const struct event *last =
+        last_event(timeline, event, event->worker, ASKED_ACQUIRE, SAID_OTHER);
+    return last != NULL && last->kind <= ASKED_HELD ? last : NULL;
+}
+
+/* Its call lasts far longer than the one that failed. Or the server replies to it, and has a key
+ * that can keep it out: then its errors are waits that have timed out. */
+bool is_waiting(const struct timeline *timeline, const struct event *unserved)
+{
+    int worker = unserved->worker;
+    const struct event *error = last_event(timeline, unserved, worker, SAID_ERROR, SAID_ERROR);
+    const struct event *failed = error != NULL ? open_call(timeline, error) : NULL;
+    if (failed == NULL) {
+        return true;
+    }
+
+    const struct event *call = open_call(timeline, unserved);
+    int64_t usual = error->time - failed->time;
+    if (call != NULL && unserved->time - call->time > 2 * usual + timeline->lease) {
+        return true;
+    }
+
+    const struct event *reply = last_event(timeline, error, worker, SERVER_REPLIED, SERVER_REPLIED);
+    return reply != NULL && reply > failed && reply->on_key && unserved[-1].kind == SERVER_HAS;
+}

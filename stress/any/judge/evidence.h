@@ -1,0 +1,50 @@
+/* Questions about what the servers really did. Their answers choose among kinds of violation and
+ * explain them, but never decide whether a run has one. */
+#ifndef ANY_EVIDENCE_H
+#define ANY_EVIDENCE_H
+
+#include "stress/any/judge/timeline.h"
+
+typedef unsigned server_set;   /* a bit for each server */
+
+static inline int size_of(server_set servers)
+{
+    return __builtin_popcount(servers);
+}
+
+/* What became of the key that a holder stored. Each event is NULL if there was none. */
+struct fate {
+    server_set stored;           /* the servers on which its acquire left a key   */
+    const struct event *store;
+    const struct event *write;   /* the last one before the end, by any worker    */
+    const struct event *end;     /* it deleted or overwrote the key, or it expired */
+};
+
+/* Follows the keys of a grant up to that event. Of several, the first that ended counts. */
+struct fate fate_of(const struct timeline *timeline, const struct event *grant,
+                    const struct event *until);
+
+/* Was that end a release, or the clean-up after an earlier attempt of the same worker? */
+bool fate_is_release(const struct timeline *timeline, const struct fate *fate);
+
+/* The worker's last event before this one, with a kind in that range; or NULL. */
+const struct event *last_event(const struct timeline *timeline, const struct event *before,
+                               int worker, enum event_kind first, enum event_kind last);
+
+/* What the worker did when it sent this command. */
+enum errand { ERRAND_UNKNOWN, ERRAND_ACQUIRE, ERRAND_HOLD, ERRAND_RELEASE, ERRAND_NONE };
+enum errand errand_of(const struct timeline *timeline, const struct event *command);
+
+/* Is it a command of the server that begins with these words, in quotes and in any case? */
+bool is_command(const struct event *event, const char *words);
+
+/* The servers whose uptime the worker has read between their restart and its grant. */
+server_set uptimes_read(const struct timeline *timeline, const struct event *grant);
+
+/* The call that the worker has not answered at its event, or NULL. */
+const struct event *open_call(const struct timeline *timeline, const struct event *event);
+
+/* Does a worker whose last answers were errors now wait for the lock? */
+bool is_waiting(const struct timeline *timeline, const struct event *unserved);
+
+#endif /* ANY_EVIDENCE_H */

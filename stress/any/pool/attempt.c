@@ -1,0 +1,100 @@
+#include "stress/any/pool/attempt.h"
+
+#include "stress/any/judge/causes.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+bool attempt_fits(const struct story *story, int servers)
+{
+    return story->servers <= servers && (servers == 1 || (story->traits & NEEDS_ONE_SERVER) == 0);
+}
+
+/* Just under half a second is lost by rounding to the nearest second, too. */
+int64_t attempt_lease(const struct story *story, int64_t first_lease, int attempt)
+{
+    enum { SECOND = 1000 * MS, FRACTION = 490 * MS };
+    int64_t lease = first_lease << attempt;
+    bool is_odd = (story->traits & NEEDS_ODD_LEASE) != 0;
+    return is_odd ? (lease + SECOND - 1) / SECOND * SECOND + FRACTION : lease;
+}
+
+static bool applies(const struct story *story, const struct stage *stage)
+{
+    const struct subject *subject = stage->subject;
+    if (story->servers > stage->timeline->servers) {
+        return timeline_end(stage->timeline, END_SKIPPED, "the story needs --quorum %d or more",
+                            story->servers);
+    }
+    if (!attempt_fits(story, stage->timeline->servers)) {
+        return timeline_end(stage->timeline, END_SKIPPED, "the story is for a single server");
+    }
+    return (story->traits & NEEDS_REDIS) == 0 || !subject->known || subject->uses_redis ||
+           timeline_end(stage->timeline, END_SKIPPED, "the lock does not use REDIS_URL");
+}
+
+/* A worker that works in other stories may be unable to load the library, as with another libc. */
+static void excuse_clock(struct timeline *timeline)
+{
+    char why[sizeof timeline->why];
+    memcpy(why, timeline->why, sizeof why);
+    timeline->ending = END_COMPLETE;
+    timeline_end(timeline, END_SKIPPED, "a worker's clock cannot be shifted: with LD_PRELOAD, %s",
+                 why);
+}
+
+bool attempt_open(struct stage *stage, const struct story *story)
+{
+    bool has_worked = stage->subject->known;
+    stage->shifts_workers = (story->traits & NEEDS_WORKER_CLOCK) != 0;
+
+    /* Only after the first stage has opened is it known whether the lock uses Redis. */
+    bool is_open = applies(story, stage) &&
+                   stage_open(stage, story->cast, (story->traits & NEEDS_CLOCK) != 0) &&
+                   applies(story, stage);
+    if (has_worked && stage->shifts_workers && stage->timeline->ending == END_BROKEN) {
+        excuse_clock(stage->timeline);
+    }
+    stage->timeline->uses_redis = stage->subject->uses_redis;
+    stage->timeline->is_played = is_open;
+    return is_open;
+}
+
+/* A violation is proven however the run ended. Any other result needs the whole story: after an
+ * accepted violation, the rest could have shown another. */
+static enum result result_of(const struct run *run, const bool *accepted)
+{
+    enum weight worst = WEIGHT_NOTE;
+    bool has_accepted = false;
+    for (int rule = 0; rule < RULES; rule++) {
+        bool is_broken = run->ruling.breaches[rule].event != NULL;
+        if (is_broken && accepted[rule]) {
+            has_accepted = true;
+        } else if (is_broken) {
+            worst = MAX(worst, judge_rules[rule].weight);
+        }
+    }
+    if (worst == WEIGHT_VIOLATION) {
+        return VIOLATION;
+    }
+    if (run->timeline.ending != END_COMPLETE) {
+        return run->timeline.ending == END_SKIPPED ? SKIPPED : NOT_PROVEN;
+    }
+    if (has_accepted) {
+        return ACCEPTED;
+    }
+    return worst == WEIGHT_UNAVOIDABLE ? UNAVOIDABLE : PASSED;
+}
+
+void attempt_judge(struct run *run, const bool *accepted)
+{
+    run->ruling = (struct ruling){0};
+    if (run->timeline.is_played) {
+        judge_timeline(&run->timeline, &run->ruling);
+        causes_explain(&run->timeline, &run->ruling);
+    }
+    if (run->ruling.doubt != NULL) {
+        timeline_end(&run->timeline, END_SLOW, "%s", run->ruling.doubt);
+    }
+    run->result = result_of(run, accepted);
+}

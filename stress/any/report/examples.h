@@ -1,0 +1,29 @@
+/* Chooses one run for each kind of violation, and the events that explain it on one screen. */
+#ifndef ANY_EXAMPLES_H
+#define ANY_EXAMPLES_H
+
+#include "stress/any/pool/attempt.h"
+
+/* The best of the runs that show the same thing. */
+struct example {
+    char *text;       /* NULL = there was none                           */
+    bool is_random;   /* a repetition may not show it                    */
+    int steps;        /* of its story                                    */
+    size_t length;    /* its events, before it was cut to fit a screen   */
+    char places[6 * TEXT_MAX];   /* the scenarios and faults of all these runs, each after a comma */
+};
+
+struct examples {
+    struct example of_rule[RULES];
+    struct example not_proven;
+};
+
+/* `accepted` has an entry for each rule. An accepted violation gets no example. */
+void examples_offer(struct examples *examples, const struct run *run, const bool *accepted);
+
+/* Returns false if there are none. */
+bool examples_print(const struct examples *examples);
+
+void examples_free(struct examples *examples);
+
+#endif /* ANY_EXAMPLES_H */

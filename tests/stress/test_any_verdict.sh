@@ -1,0 +1,88 @@
+#!/bin/sh
+# A verdict of stress/any says what it covers, and an example shows its cause.
+#
+#     sh tests/stress/test_any_verdict.sh build/debug/any
+# shellcheck source=tests/stress/any.sh
+. "$(dirname "$0")/any.sh"
+
+lock="/usr/bin/python3 -S tests/stress/any_locks.py"
+verdict_says() { grep '^verdict: ' "$out" | grep -qF -- "$1"; }
+
+# --- a lock that does not use the test's server
+
+judge "redis-cli -u \$REDIS_URL ping >&2; $workers/flock.sh" --scenario release \
+    --json "$work/json" --junit "$work/junit" --markdown "$work/markdown"
+check 'a PING is no use of the server' ends 0 'in 1 run; the lock did not use REDIS_URL'
+for file in junit markdown; do
+    check "the $file file says so" grep -q 'did not use .*REDIS_URL' "$work/$file"
+done
+check 'the JSON says so' grep -q '"without_redis": true' "$work/json"
+
+# --- signals
+
+for wrapper in 'timeout 1000' 'setsid -w'; do
+    judge "$wrapper sh -c '$lock Renewing; sleep 1000'; true" --scenario stop-renewal
+    check "$wrapper: the worker is stopped" counts 0 '1 passed'
+    leaves_nothing "$wrapper"
+done
+
+# As with docker run, other processes copy the lines to and from the worker.
+judge "cat | setsid -w $lock Renewing | cat" --scenario stop-renewal --lease-ms 3000 \
+    --patience-ms 100
+check 'a worker that signals do not reach is named' says 'skipped: SIGSTOP did not reach worker A'
+check 'also in the verdict' verdict_says 'signals did not reach the worker'
+check 'it ends with its input' until_true 30 no_process
+
+# --- reasons
+
+judge 'sleep 1000' --lease-ms 200 --patience-ms 100
+check 'a slow start points to its option' ends 2 'raise --patience-ms'
+judge "$lock HangsInRelease" --scenario release --patience-ms 100
+check 'a call that never returns is a hang' ends 2 'not proven: worker A hangs'
+
+judge "exec env -u LD_PRELOAD $control none" --scenario client-ahead
+check 'a clock that cannot be shifted is named' says "skipped: B's clock cannot be shifted"
+judge "[ -z \"\$ANY_CLOCK\" ] && $control none" --scenario release,client-ahead
+check 'a worker that cannot load the library does not fail' counts 0 '1 passed, 1 skipped'
+judge "$control absolute" --scenario client-behind --accept client-clock
+check 'a team can accept its clocks' ends 0 'accepted: client-clock, in 1 run'
+
+# --- --skip
+
+late=sweep-free/set/delay-reply/late
+judge "$control trusting" --scenario release,late-reply,$late,sweep-dead \
+    --skip late-reply,delay-reply,sweep-dead --json "$work/json"
+check '--skip leaves runs out' counts 0 '1 passed'
+check 'the verdict counts them' verdict_says '--skip left out 2 scenarios, 1 situation'
+check 'so does the JSON' grep -qF '{"scenarios": 2, "situations": 1, "runs": 0}' "$work/json"
+
+faults=$("$any" --list | sed '1,/The faults of/d; /kill/d; s/ //g' | paste -s -d , -)
+judge "$control trusting" --scenario sweep-free --skip "$faults"
+check 'the sweep leaves faults out' ends 0 'no violation in 3 runs; --skip left out 32 runs'
+judge true --scenario calm --skip calm
+check 'without any run, nothing is proven' ends 2 'verdict: not proven'
+judge true --skip calm,clam
+check 'an unknown name is refused' ends 2 '"clam" is no scenario'
+
+# --- examples
+
+judge "$control no-lock" --scenario contention,calm
+check 'a run that repeats is preferred' says 'only this run: --scenario calm'
+
+{ echo 'A acquires; B tries' && yes 'A checks its lock' | head -n 30 && echo 'A is killed'; } \
+    >"$work/story"
+judge "$control endless" --scenario "$work/story" --patience-ms 100
+check 'a long story keeps the last write' says 'runs for A: "SET"'
+check 'and the time that the key has left' grep -q 'has "key-.*", with no expiry' "$out"
+
+cat >"$work/database" <<'END'
+echo ready database 1
+while read -r verb key _; do
+    redis-cli -u "$REDIS_URL/3" set "$key" "$(printf 'a\\"\t\001')" >/dev/null
+    if [ "$verb" = acquire ]; then echo acquired; else echo done; fi
+done
+END
+judge "sh $work/database" --scenario calm
+check 'a command has its sender and its database' says 'runs for B in database 3: "set"'
+
+conclude
