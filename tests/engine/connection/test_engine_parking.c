@@ -508,6 +508,40 @@ TEST(a_parked_socket_does_not_hide_another_address)
     }
 }
 
+static uint32_t moves;
+
+static int resolve_moved(void *world, const char *host, int port, dlocki_address *found, int room)
+{
+    int count = fake_resolve(world, host, port, found, room);
+    for (int i = 0; i < count; i++) {
+        ((struct sockaddr_in *)&found[i].at)->sin_addr.s_addr = moves;
+    }
+    return count;
+}
+
+TEST(the_sockets_of_old_addresses_make_room_for_a_new_handshake)
+{
+    dlock_factory *factory = dear_begin(NULL);
+    the_dear.kernel.resolve = resolve_moved;
+    the_world.address_count = 4;
+    proxy_swallows(AGES);
+    for (moves = 0; moves < 10; moves++) {
+        attempt_fails(factory);
+    }
+    assert_true(the_world.open_sockets >= DLOCKI_PARKED_MAX);
+
+    the_world.address_count = 1;
+    the_dear.swallows_until = 0;
+    the_dear.handshakes = 0;
+    server_stalls(STALL);
+    attempt_fails(factory);
+    run(STALL);
+
+    works_again(factory, "k");
+    assert_int_equal(the_dear.handshakes, 1);
+    scene_end();
+}
+
 /* --- the host */
 
 TEST(a_forked_child_closes_parked_sockets_without_a_reset)
