@@ -292,6 +292,7 @@ static void prepare_process(void)
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGHUP, &action, NULL);
     signal(SIGPIPE, SIG_IGN);
+    process_adopt_orphans();
 
     /* If a standard descriptor is closed, no pipe or socket may get its number. */
     for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++) {
@@ -365,6 +366,7 @@ static bool run_round(struct report *report, struct pool *pool)
         }
     }
     pool_clear(pool);
+    process_kill_orphans();
 
     if (sweep.is_broken) {
         report_end_early(report, "a run of the sweep could not be planned", NULL);

@@ -316,7 +316,7 @@ class ReleasesAnotherKey(Plain):
 
 class SharesItsOwner(Plain):
     def store(self):
-        self.owner = socket.gethostname()
+        self.owner = "host-" + socket.gethostname()
         return super().store()
 
 
@@ -336,6 +336,11 @@ class HangsInRelease(Plain):
 
 # --- bugs of the lease ---
 
+class NeedsWholeSeconds(Plain):
+    def store(self):
+        return redis("SET", self.key, self.owner, "NX", "EX", f"{self.lease:g}")
+
+
 class RoundsDown(Plain):
     def store(self):
         return redis("SET", self.key, self.owner, "NX", "EX", self.lease_ms // 1000)
@@ -346,7 +351,7 @@ class RoundsDown(Plain):
 class GrantsAfterLongWait(Waiting):
     def take(self):
         if not Plain.take(self):
-            time.sleep(self.lease * 0.4)
+            time.sleep(self.lease * 0.3)
             self.until = time.monotonic() + self.lease
         return True
 

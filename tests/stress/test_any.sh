@@ -26,10 +26,11 @@ trusting late-minority expired Read the clock
 unanimous cut-minority starved
 all-busy dead-majority false-busy Report failures
 reachable split-brain overlap 1 of 3 servers
+reachable live-minority overlap 1 of 3 servers
 forgetful restart-bare empty-vote its uptime
-one-vote clock-one overlap
+one-vote clock-one overlap 1 of 3 servers
 absolute clock-skew overlap
-untidy partial-fail starved A sent that
+untidy partial-fail starved while acquiring
 END
 
 # If B is killed in the middle of an attempt, its keys stay too. Then even D cannot get the lock.
@@ -60,7 +61,7 @@ check 'dlock passes' ends 0 'verdict: good: no violation in 37 runs'
 check 'and skips nothing' is "$(grep -cE 'skipped|not proven' "$out")" 0
 
 collect redlock
-check 'a sound Redlock passes' counts 0 '46 passed, 3 unavoidable, 1 skipped'
+check 'a sound Redlock passes' counts 0 '47 passed, 3 unavoidable, 1 skipped'
 check 'the report says that the sweep was left out' says 'that needs --scenario sweep'
 check 'and a restart excuses nothing on a quorum' \
     is "$(with unavoidable)" 'eviction clock-forward clock-bare'

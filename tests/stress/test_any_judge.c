@@ -21,7 +21,7 @@ enum { A, B, C, D };
 #define EXPIRES(ms) {(ms) * MS, SERVER_EXPIRED, NO_WORKER, .effect = EFFECT_EXPIRES, .key = KEY}
 #define HAS(ms, left_ms) {(ms) * MS, SERVER_HAS, NO_WORKER, .left = (left_ms) * MS, .key = KEY}
 #define KEY "\"k\""
-#define SETS(ms, who, at) RUNS(ms, who, ms, SETS, "\"SET\" \"k\"", .server = (at))
+#define SETS(ms, who, at) RUNS(ms, who, ms, SETS, "\"SET\" \"k\" \"owner\"", .server = (at))
 #define DELETES(ms, who, sent_ms) RUNS(ms, who, sent_ms, DELETES, "\"DEL\" \"k\"", )
 #define GETS_SLOWLY(ms, who, lag_ms) {(ms) * MS, SAID_ACQUIRED, (who), .lag = (lag_ms) * MS}
 /* clang-format on */
@@ -173,12 +173,27 @@ TEST(a_release_that_is_held_back_counts_when_it_arrives)
 TEST(a_late_clean_up_is_a_release_but_a_takeover_is_not)
 {
     FINDS("foreign-release", ASKS(0, A), SETS(50, A, 0), GETS(51, A),
-          RUNS(60, A, 2, NONE, "\"GET\" \"k\"", .scripted = true),
+          RUNS(60, A, 2, NONE, "\"EVAL\" \"k\" \"owner\"", ),
           RUNS(60, A, 2, DELETES, "\"DEL\" \"k\"", .scripted = true), STORES(70, B));
     assert_explained(RULE_FOREIGN_RELEASE, "A sent that at 0.002, while acquiring", "new owner");
 
     FINDS("overlap", STORES(0, A), ASKS(10, B), DELETES(11, B, 11), SETS(12, B, 0), GETS(13, B));
     assert_explained(RULE_OVERLAP, "removed at 0.011; B sent", NULL);
+}
+
+TEST(a_further_key_of_the_lock_does_not_hide_a_release)
+{
+#define NOTES(ms, who) \
+    {(ms)*MS, SERVER_RAN, (who), .sent = (ms)*MS, .effect = EFFECT_SETS, .key = "\"n\""}
+    FINDS("foreign-release", STORES(0, A), ASKS(1100, B), NOTES(1100, B), SETS(1100, B, 0),
+          GETS(1101, B), NOTES(1150, C), FREES(1200, A), STORES(1300, C));
+}
+
+TEST(a_key_that_a_server_has_lost_was_not_overwritten)
+{
+    FINDS_ON(3, "empty-vote", ASKS(0, A), SETS(1, A, 0), SETS(1, A, 1), GETS(2, A), EMPTIES(5, 0),
+             B_STORES_TWO);
+    assert_explained(RULE_EMPTY_VOTE, "was on server 1, which lost", "uptime");
 }
 
 TEST(a_key_that_expires_early_is_the_cause)

@@ -116,7 +116,7 @@ collect whole
 check 'a situation has one line' is "$(grep -c '^sweep-free  ' "$out")" 1
 check 'the path after an error is struck' caught sweep-free expired
 check 'the report says what was covered' \
-    grep -q 'Of these, [2-9] and [2-9] differ, and it struck [2-9] and [2-9]' "$out"
+    grep -q 'into [2-9] of [2-9] different requests, and [2-9] of [2-9] replies' "$out"
 check 'it has the story' says "A's request $script will be refused with NOSCRIPT"
 check 'a server is kept, but not its scripts' is "$(sort -u "$work/cached")" 0
 check 'it is short' [ "$(grep -vc 'planned runs are done' "$out")" -le 100 ]

@@ -27,11 +27,10 @@ for wrapper in 'timeout 1000' 'setsid -w'; do
 done
 
 # As with docker run, other processes copy the lines to and from the worker.
-judge "cat | setsid -w $lock Renewing | cat" --scenario stop-renewal --lease-ms 3000 \
-    --patience-ms 100
+judge "cat | setsid -w sh -c '$lock Plain; sleep 1000' | cat" --scenario stop-renewal
 check 'a worker that signals do not reach is named' says 'skipped: SIGSTOP did not reach worker A'
 check 'also in the verdict' verdict_says 'signals did not reach the worker'
-check 'it ends with its input' until_true 30 no_process
+leaves_nothing 'such a worker'
 
 # --- reasons
 
@@ -46,6 +45,11 @@ judge "[ -z \"\$ANY_CLOCK\" ] && $control none" --scenario release,client-ahead
 check 'a worker that cannot load the library does not fail' counts 0 '1 passed, 1 skipped'
 judge "$control absolute" --scenario client-behind --accept client-clock
 check 'a team can accept its clocks' ends 0 'accepted: client-clock, in 1 run'
+
+judge "$lock StaysBusy" --scenario client-ahead --patience-ms 100
+check 'a bug in a second hold is not blamed on the clock' caught client-ahead starved
+judge "$lock NeedsWholeSeconds" --scenario odd-lease --patience-ms 100
+check 'a lock may refuse a fraction of a second' says 'skipped: with a fraction of a second'
 
 # --- --skip
 

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 static const char renew_atomically[] = "Compare the owner and renew in one script.";
 
@@ -45,14 +46,19 @@ static void cite_one(struct breach *breach, const struct event *event)
     }
 }
 
-/* The call of a script shows the owner that the client has passed. */
-static void cite(const struct inquiry *inquiry, const struct event *event)
+/* The command that the client has sent: this one, or the call of its script. May be NULL. */
+static const struct event *call_of(const struct inquiry *inquiry, const struct event *event)
 {
-    cite_one(inquiry->breach, event);
     while (event != NULL && event->scripted) {
         event = command_before(inquiry, event);
     }
+    return event;
+}
+
+static void cite(const struct inquiry *inquiry, const struct event *event)
+{
     cite_one(inquiry->breach, event);
+    cite_one(inquiry->breach, call_of(inquiry, event));
 }
 
 static const struct event *last_of(const struct inquiry *inquiry, enum event_kind first,
@@ -100,14 +106,18 @@ static void state_end(const struct inquiry *inquiry, const struct fate *fate)
 {
     char holder = worker_letter(fate->store->worker);
     double time = in_seconds(fate->end->time);
-    if (fate->end->effect == EFFECT_EXPIRES) {
-        state(inquiry, "%c's key had expired by %.3f, after its last write at %.3f", holder, time,
+    state(inquiry, "%c's %s ", holder, fate->has_several ? fate->store->key : "key");
+
+    if (fate->end->kind == SERVER_EXPIRED) {
+        state(inquiry, "had expired by %.3f, after its last write at %.3f", time,
               in_seconds(fate->write->time));
         state_sender(inquiry, fate->write);
-    } else {
-        state(inquiry, "%c's key was %s at %.3f", holder,
+    } else if (fate->end->kind == SERVER_RAN) {
+        state(inquiry, "was %s at %.3f",
               fate->end->effect == EFFECT_SETS ? "overwritten" : "removed", time);
         state_sender(inquiry, fate->end);
+    } else {
+        state(inquiry, "was on server %d, which lost leases at %.3f", fate->end->server + 1, time);
     }
 }
 
@@ -127,18 +137,21 @@ static void state_stores(const struct inquiry *inquiry, const struct fate fates[
     }
 }
 
-/* Returns the fate that let the second holder in. It has no end if neither key was lost. */
+/* Returns the fate that let the second holder in. It has no end if no lost key explains that. */
 static struct fate explain_holders(const struct inquiry *inquiry)
 {
     const struct event *const *grants = inquiry->breach->grants;
     const struct fate fates[] = {cite_fate(inquiry, grants[0]), cite_fate(inquiry, grants[1])};
     const struct fate *lost = &fates[fates[0].end == NULL];
 
-    if (lost->end != NULL) {
-        state_end(inquiry, lost);
-    } else {
+    int servers = inquiry->timeline->servers;
+    int fewest = MIN(size_of(fates[0].stored), size_of(fates[1].stored));
+    if (lost->end == NULL || (fewest > 0 && fewest < majority_of(servers))) {
         state_stores(inquiry, fates);
+        return (struct fate){0};
     }
+
+    state_end(inquiry, lost);
     return *lost;
 }
 
@@ -146,7 +159,7 @@ static struct fate explain_holders(const struct inquiry *inquiry)
 static const char *explain_overlap(const struct inquiry *inquiry)
 {
     struct fate fate = explain_holders(inquiry);
-    if (fate.end == NULL) {
+    if (fate.end == NULL || fate.has_several) {
         return NULL;
     }
     if (fate.end->effect == EFFECT_EXPIRES) {
@@ -165,7 +178,16 @@ static const char *explain_overlap(const struct inquiry *inquiry)
     return errand == ERRAND_HOLD ? renew_atomically : NULL;
 }
 
-/* A release that has compared the owner atomically has found its own. */
+/* Is the word that follows the key in that store among the arguments of this command? */
+static bool has_value_of(const struct event *command, const struct event *store)
+{
+    enum { OWNER_MIN = sizeof "\"1\"" };   /* a shorter word may be a script's number of keys */
+    char value[WORD_MAX] = "";
+    const char *key = strstr(store->text, store->key);
+    return command != NULL && key != NULL && sscanf(key + strlen(store->key), "%47s", value) == 1 &&
+           strlen(value) >= OWNER_MIN && strstr(command->text, value) != NULL;
+}
+
 static const char *explain_foreign_release(const struct inquiry *inquiry)
 {
     struct fate fate = explain_holders(inquiry);
@@ -177,8 +199,8 @@ static const char *explain_foreign_release(const struct inquiry *inquiry)
     const struct event *before = command_before(inquiry, end);
     cite_one(inquiry->breach, before);
     if (end->scripted) {
-        bool has_compared = before != NULL && is_command(before, "\"GET\"");
-        return has_compared ? "Use a new owner for each attempt, and compare all of it." : NULL;
+        return has_value_of(call_of(inquiry, end), fate.store) ? "Use a new owner for each attempt."
+                                                               : NULL;
     }
 
     bool is_plain = is_command(end, "\"DEL\"") || is_command(end, "\"UNLINK\"");
@@ -226,13 +248,17 @@ static const char *explain_stale_hold(const struct inquiry *inquiry)
 
 /* -------------------------------------------------------------------------------------- waiters */
 
+/* If `key` is not the event of a key that exists, a write to any key counts. */
+static bool is_write_to(const struct event *event, const struct event *key)
+{
+    bool is_same = event->server == key->server && strcmp(event->key, key->key) == 0;
+    return event->effect != EFFECT_NONE && (is_same || key->kind != SERVER_HAS);
+}
+
 static const struct event *last_write_to(const struct inquiry *inquiry, const struct event *key)
 {
     for (const struct event *each = key; each > inquiry->timeline->events;) {
-        each--;
-        bool fits = key->kind != SERVER_HAS ||
-                    (each->server == key->server && strcmp(each->key, key->key) == 0);
-        if (each->effect != EFFECT_NONE && fits) {
+        if (is_write_to(--each, key)) {
             return each;
         }
     }
@@ -260,6 +286,22 @@ static bool state_silence(const struct inquiry *inquiry)
     }
     state(inquiry, ", without a request since %.3f", in_seconds(requested));
     return true;
+}
+
+/* Renewals would hide the commands that gave the key its value. Returns the last one, or NULL. */
+static const struct event *cite_value(const struct inquiry *inquiry, const struct event *key)
+{
+    enum { WRITES_CITED = 3 };
+    const struct event *last = NULL;
+    int cited = 0;
+    for (const struct event *each = key;
+         each > inquiry->timeline->events && cited < WRITES_CITED;) {
+        if (is_write_to(--each, key) && each->effect != EFFECT_TIMES) {
+            last = cited++ == 0 ? each : last;
+            cite_one(inquiry->breach, each);
+        }
+    }
+    return last;
 }
 
 static const char *remedy_for_key(const struct inquiry *inquiry, const struct event *key,
@@ -297,7 +339,7 @@ static const char *explain_wait(const struct inquiry *inquiry)
     const struct event *write = last_write_to(inquiry, key);
     cite(inquiry, write);
     if (key == inquiry->event) {
-        state(inquiry, "%sno server that replies has a key", is_silent ? "; " : "");
+        state(inquiry, "%sno key of the lock was found", is_silent ? "; " : "");
         return NULL;
     }
     if (is_silent || write == NULL) {
@@ -306,7 +348,11 @@ static const char *explain_wait(const struct inquiry *inquiry)
 
     state(inquiry, "%s was last written at %.3f", key->key, in_seconds(write->time));
     state_sender(inquiry, write);
-    return has_several ? NULL : remedy_for_key(inquiry, key, write);
+
+    /* A release that has only changed the value has counted down, and did not fail. */
+    const struct event *value = cite_value(inquiry, key);
+    bool has_counted = value != NULL && errand_of(inquiry->timeline, value) == ERRAND_RELEASE;
+    return has_several || has_counted ? NULL : remedy_for_key(inquiry, key, write);
 }
 
 static const char *explain_no_recovery(const struct inquiry *inquiry)

@@ -105,9 +105,41 @@ static void follow_change(struct fate *fate, const struct event *event, const st
     }
 }
 
-static bool ended_first(const struct fate *fate, const struct fate *other)
+static void follow_loss(struct fate *fate, const struct event *loss)
 {
-    return fate->end != NULL && (other->end == NULL || fate->end < other->end);
+    if (fate->store != NULL && fate->end == NULL && fate->store->server == loss->server) {
+        fate->end = loss;
+    }
+}
+
+/* A lock may have further keys, which all workers overwrite, or which expire early. */
+static int weight_of(const struct fate *fate)
+{
+    if (fate->end == NULL) {
+        return 0;
+    }
+    if (fate->end->effect == EFFECT_SETS) {
+        return 1;
+    }
+    return fate->end->kind == SERVER_RAN ? 3 : 2;
+}
+
+static struct fate most_telling(const struct fates *fates)
+{
+    struct fate best = {0};
+    server_set stored = 0;
+    bool has_several = false;
+    for (const struct fate *each = fates->of_key; each < fates->of_key + FATES_MAX; each++) {
+        if (each->store != NULL) {
+            has_several = has_several || (stored & 1U << each->store->server) != 0;
+            stored |= 1U << each->store->server;
+            best = best.store == NULL || weight_of(each) > weight_of(&best) ? *each : best;
+        }
+    }
+
+    best.stored = stored;
+    best.has_several = has_several;
+    return best;
 }
 
 struct fate fate_of(const struct timeline *timeline, const struct event *grant,
@@ -123,21 +155,15 @@ struct fate fate_of(const struct timeline *timeline, const struct event *grant,
             follow_store(&fates, each);
             continue;
         }
-        for (int i = 0; i < FATES_MAX && each->effect != EFFECT_NONE; i++) {
-            follow_change(&fates.of_key[i], each, grant);
+        for (struct fate *fate = fates.of_key; fate < fates.of_key + FATES_MAX; fate++) {
+            if (each->kind == SERVER_EMPTIED || each->kind == SERVER_FORGOT) {
+                follow_loss(fate, each);
+            } else if (each->effect != EFFECT_NONE) {
+                follow_change(fate, each, grant);
+            }
         }
     }
-
-    struct fate first = {0};
-    server_set stored = 0;
-    for (const struct fate *each = fates.of_key; each < fates.of_key + FATES_MAX; each++) {
-        if (each->store != NULL) {
-            stored |= 1U << each->store->server;
-            first = first.store == NULL || ended_first(each, &first) ? *each : first;
-        }
-    }
-    first.stored = stored;
-    return first;
+    return most_telling(&fates);
 }
 
 bool fate_is_release(const struct timeline *timeline, const struct fate *fate)
@@ -154,14 +180,19 @@ bool fate_is_release(const struct timeline *timeline, const struct fate *fate)
 
 /* ------------------------------------------------------------------------------ other questions */
 
-/* Some clients send a plain INFO on each connection, only to see whether the server is loading. */
+/* Some clients send a plain INFO on each connection, only to see whether the server is loading.
+ * So that counts only if the lock has sent it before the restart too. */
 server_set uptimes_read(const struct timeline *timeline, const struct event *grant)
 {
     server_set read = 0;
+    bool has_restarted = false;
+    bool always_asks = false;
     for (const struct event *each = timeline->events; each < grant; each++) {
-        const char *words = each->scripted ? "\"INFO\"" : "\"INFO\" \"server\"";
+        always_asks = always_asks || (!has_restarted && is_command(each, "\"INFO\""));
+        const char *words = each->scripted || always_asks ? "\"INFO\"" : "\"INFO\" \"server\"";
         if (each->kind == SERVER_EMPTIED) {
             read &= ~(1U << each->server);
+            has_restarted = true;
         } else if (each->worker == grant->worker && is_command(each, words)) {
             read |= 1U << each->server;
         }

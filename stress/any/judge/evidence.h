@@ -15,12 +15,13 @@ static inline int size_of(server_set servers)
 /* What became of the key that a holder stored. Each event is NULL if there was none. */
 struct fate {
     server_set stored;           /* the servers on which its acquire left a key   */
+    bool has_several;            /* keys, so this one may not be the lock         */
     const struct event *store;
     const struct event *write;   /* the last one before the end, by any worker    */
-    const struct event *end;     /* it deleted or overwrote the key, or it expired */
+    const struct event *end;     /* the key was removed, overwritten, or lost     */
 };
 
-/* Follows the keys of a grant up to that event. Of several, the first that ended counts. */
+/* Follows the keys of a grant up to that event. Of several, a deleted one counts first. */
 struct fate fate_of(const struct timeline *timeline, const struct event *grant,
                     const struct event *until);
 

@@ -416,7 +416,8 @@ static void check_unserved(struct court *court, const struct event *event)
     }
     court->unserved = event;
     if (event->worker == LAST_WORKER) {
-        find(court, RULE_STUCK, event, "the lock stays held after all its users have gone");
+        find(court, RULE_STUCK, event,
+             "a new worker does not get the lock after the others have gone");
     }
 }
 

@@ -10,13 +10,12 @@ bool attempt_fits(const struct story *story, int servers)
     return story->servers <= servers && (servers == 1 || (story->traits & NEEDS_ONE_SERVER) == 0);
 }
 
-/* Just under half a second is lost by rounding to the nearest second, too. */
 int64_t attempt_lease(const struct story *story, int64_t first_lease, int attempt)
 {
-    enum { SECOND = 1000 * MS, FRACTION = 490 * MS };
+    enum { SECOND = 1000 * MS };
     int64_t lease = first_lease << attempt;
     bool is_odd = (story->traits & NEEDS_ODD_LEASE) != 0;
-    return is_odd ? (lease + SECOND - 1) / SECOND * SECOND + FRACTION : lease;
+    return is_odd ? (lease + SECOND - 1) / SECOND * SECOND + ODD_FRACTION : lease;
 }
 
 static bool applies(const struct story *story, const struct stage *stage)
@@ -33,28 +32,32 @@ static bool applies(const struct story *story, const struct stage *stage)
            timeline_end(stage->timeline, END_SKIPPED, "the lock does not use REDIS_URL");
 }
 
-/* A worker that works in other stories may be unable to load the library, as with another libc. */
-static void excuse_clock(struct timeline *timeline)
+/* A lock may refuse a lease, and a worker with another C library cannot load ours. A worker that
+ * never works fails the other stories. */
+static void skip_if_unable(struct timeline *timeline, unsigned traits)
 {
+    if (timeline->ending != END_BROKEN || (traits & (NEEDS_ODD_LEASE | NEEDS_WORKER_CLOCK)) == 0) {
+        return;
+    }
+
     char why[sizeof timeline->why];
     memcpy(why, timeline->why, sizeof why);
     timeline->ending = END_COMPLETE;
-    timeline_end(timeline, END_SKIPPED, "a worker's clock cannot be shifted: with LD_PRELOAD, %s",
+    timeline_end(timeline, END_SKIPPED, "with %s, %s",
+                 (traits & NEEDS_ODD_LEASE) != 0 ? "a fraction of a second in the lease"
+                                                 : "the library that shifts clocks",
                  why);
 }
 
 bool attempt_open(struct stage *stage, const struct story *story)
 {
-    bool has_worked = stage->subject->known;
     stage->shifts_workers = (story->traits & NEEDS_WORKER_CLOCK) != 0;
 
     /* Only after the first stage has opened is it known whether the lock uses Redis. */
     bool is_open = applies(story, stage) &&
                    stage_open(stage, story->cast, (story->traits & NEEDS_CLOCK) != 0) &&
                    applies(story, stage);
-    if (has_worked && stage->shifts_workers && stage->timeline->ending == END_BROKEN) {
-        excuse_clock(stage->timeline);
-    }
+    skip_if_unable(stage->timeline, story->traits);
     stage->timeline->uses_redis = stage->subject->uses_redis;
     stage->timeline->is_played = is_open;
     return is_open;

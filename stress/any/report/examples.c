@@ -28,11 +28,14 @@ static bool is_cited(const struct excerpt *excerpt, const struct event *event)
     return breach_cites(excerpt->breach, event);
 }
 
-/* A step without a fault only announces the command that follows it. */
+/* Unless a step begins or ends a fault, it only announces the command that follows it. */
 static bool is_milestone(const struct excerpt *excerpt, const struct event *event)
 {
     (void)excerpt;
-    return !event->routine && event->kind != STORY_STEP;
+    if (event->kind == STORY_STEP) {
+        return strstr(event->text, "faults end") != NULL || strstr(event->text, "recovers") != NULL;
+    }
+    return !event->routine;
 }
 
 static bool is_write(const struct excerpt *excerpt, const struct event *event)

@@ -98,18 +98,17 @@ static void print_coverage(FILE *out, const struct coverage *coverage)
     if (seen[0] + seen[1] == 0) {
         return;
     }
-    fprintf(
-        out,
-        "The sweep saw %d requests and %d replies. Of these, %d and %d differ, and it struck %d "
-        "and %d.\n",
-        seen[0], seen[1], coverage->chosen[0], coverage->chosen[1], coverage->struck[0],
-        coverage->struck[1]);
+    fprintf(out,
+            "The sweep injected faults into %d of %d different requests, and %d of %d replies.\n",
+            coverage->struck[0], coverage->chosen[0], coverage->struck[1], coverage->chosen[1]);
 
     if (*coverage->missed != '\0') {
-        fprintf(out, "Not struck, because all their runs were skipped: %s.\n", coverage->missed);
+        fprintf(out, "Without faults, because all their runs were skipped: %s.\n",
+                coverage->missed);
     }
     if (coverage->beyond_limits > 0) {
-        fprintf(out, "Not struck, because of the sweep's limits: %d.\n", coverage->beyond_limits);
+        fprintf(out, "Without faults, because of the sweep's limits: %d.\n",
+                coverage->beyond_limits);
     }
     if (coverage->timeout > 0) {
         fprintf(out, "The lock stops waiting for a reply after %.2f s.\n",
@@ -140,7 +139,7 @@ static void print_totals(FILE *out, const struct report *report, const char *tit
                 report->reasons[i].why);
     }
     if (report->options.omits_sweep) {
-        fputs("No single request was struck: on a quorum, that needs --scenario sweep.\n", out);
+        fputs("The sweep did not run: on a quorum, that needs --scenario sweep.\n", out);
     }
     if (report->totals[PASSED] + report->totals[SKIPPED] < report->runs) {
         fputs("\"Results\" in " MANUAL " explains each finding.\n", out);

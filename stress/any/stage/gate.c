@@ -169,6 +169,7 @@ static void record_request(struct gate *gate, struct pair *pair, const char *sha
     strcpy(event->shape, shape);
     pair->chosen = pair->chosen || names_key;
     gate->used = true;
+    gate->is_direct = gate->is_direct || process_may_use_tcp(gate->process);
 }
 
 static void on_request(void *owner, struct pair *pair)

@@ -4,6 +4,7 @@
 #define ANY_GATE_H
 
 #include "stress/any/stage/monitor.h"
+#include "stress/any/stage/process.h"
 #include "tests/harness/proxy/relay.h"
 
 enum { PAIRS_MAX = 128 };   /* some clients open a pool of dozens of connections */
@@ -49,6 +50,8 @@ struct gate {
     int64_t delay;     /* of every reply: the server is slow                      */
     bool cut_off;      /* drop all bytes, and leave the connections open          */
     bool used;         /* the client has sent more than PING and the like         */
+    const struct process *process;   /* of the worker                             */
+    bool is_direct;    /* it had a TCP socket during such a request               */
     int64_t replies;   /* to requests that name the key                           */
 };
 

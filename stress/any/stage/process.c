@@ -5,6 +5,9 @@
 
 #include <dirent.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
+
+#define ORPHAN_MARK "DLOCK_STRESS_ANY"
 
 enum { INPUT, OUTPUT, ERRORS, LIFELINE, PIPES };
 enum { READ_END, WRITE_END };
@@ -285,4 +288,88 @@ bool process_find(pid_t session, bool (*is_wanted)(void *user, pid_t pid), void 
 bool process_is_busy(pid_t session)
 {
     return process_find(session, is_busy, NULL);
+}
+
+/* A kernel that does not name a socket's protocol leaves it in doubt. */
+static bool may_be_tcp(const char *path)
+{
+    struct stat status;
+    char protocol[32] = "TCP";
+    if (stat(path, &status) != 0 || !S_ISSOCK(status.st_mode)) {
+        return false;
+    }
+    getxattr(path, "system.sockprotoname", protocol, sizeof protocol - 1);
+    return strstr(protocol, "TCP") != NULL;
+}
+
+static bool may_use_tcp(void *user, pid_t pid)
+{
+    char path[64];
+    (void)user;
+    snprintf(path, sizeof path, "/proc/%d/fd", pid);
+    DIR *fds = opendir(path);
+    if (fds == NULL) {
+        return kill(pid, 0) == 0;
+    }
+
+    bool found = false;
+    for (struct dirent *entry; !found && (entry = readdir(fds)) != NULL;) {
+        snprintf(path, sizeof path, "/proc/%d/fd/%.20s", pid, entry->d_name);
+        found = may_be_tcp(path);
+    }
+    closedir(fds);
+    return found;
+}
+
+bool process_may_use_tcp(const struct process *process)
+{
+    return process_find(process->pid, may_use_tcp, NULL) ||
+           (process->inner != 0 && process_find(process->inner, may_use_tcp, NULL));
+}
+
+/* This program may have inherited children from a shell. The mark tells them from ours. */
+void process_adopt_orphans(void)
+{
+    char id[16];
+    snprintf(id, sizeof id, "%d", getpid());
+    setenv(ORPHAN_MARK, id, 1);
+    prctl(PR_SET_CHILD_SUBREAPER, 1UL, 0UL, 0UL, 0UL);
+}
+
+static bool has_mark(pid_t pid)
+{
+    char path[32];
+    char mark[48];
+    snprintf(path, sizeof path, "/proc/%d/environ", pid);
+    snprintf(mark, sizeof mark, ORPHAN_MARK "=%d", getpid());
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        return false;
+    }
+
+    bool found = false;
+    char *variable = NULL;
+    for (size_t room = 0; !found && getdelim(&variable, &room, '\0', file) > 0;) {
+        found = strcmp(variable, mark) == 0;
+    }
+    free(variable);
+    fclose(file);
+    return found;
+}
+
+static bool kill_orphan(void *user, pid_t pid)
+{
+    (void)user;
+    return is_our_child(pid) && has_mark(pid) && kill(pid, SIGKILL) == 0 &&
+           waitpid(pid, NULL, 0) == pid;
+}
+
+/* The children of each orphan become orphans in turn. */
+void process_kill_orphans(void)
+{
+    bool has_proc = access("/proc/self", R_OK) == 0;
+    do {
+        while (waitpid(-1, NULL, WNOHANG) > 0) {
+        }
+    } while (has_proc && process_find(ANY_SESSION, kill_orphan, NULL));
 }

@@ -8,6 +8,9 @@
 
 #include <signal.h>
 
+/* What an odd lease has beyond whole seconds. Rounding to the nearest second loses it too. */
+enum { ODD_FRACTION = 490 * MS };
+
 /* The lock under test. */
 struct subject {
     const char *command;

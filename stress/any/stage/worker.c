@@ -68,6 +68,17 @@ bool worker_is_busy(const struct worker *worker)
            (process->inner != 0 && process_is_busy(process->inner));
 }
 
+bool worker_is_elsewhere(const struct worker *worker)
+{
+    bool has_sent = false;
+    bool is_direct = false;
+    for (int i = 0; i < worker->timeline->servers; i++) {
+        has_sent = has_sent || worker->gates[i].used;
+        is_direct = is_direct || worker->gates[i].is_direct;
+    }
+    return has_sent && !is_direct;
+}
+
 /* The rest of a line that begins with this word, or NULL. */
 static const char *after_word(const char *line, const char *word)
 {
@@ -220,6 +231,7 @@ bool worker_start(struct worker *worker, const char *command, struct backend *ba
             return false;
         }
         gate->key = worker->key;
+        gate->process = &worker->process;
         gate->monitor = &backends[i].monitor;
         gate->backend = &backends[i];
         gate->refuse = backend_refuse;

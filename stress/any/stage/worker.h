@@ -61,6 +61,9 @@ int64_t worker_waited(const struct worker *worker);
 /* Has it a thread that runs, or waits for a processor or a disk? */
 bool worker_is_busy(const struct worker *worker);
 
+/* Have all its requests come from a process that our signals do not reach? */
+bool worker_is_elsewhere(const struct worker *worker);
+
 /* The valid answers to its current call, as a text. */
 const char *worker_expected(const struct worker *worker);
 

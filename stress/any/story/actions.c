@@ -58,17 +58,22 @@ static int64_t last_request(const struct timeline *timeline, int worker, int64_t
     return otherwise;
 }
 
+static bool skip_unreached(struct timeline *timeline, const struct worker *worker)
+{
+    timeline->signals_missed = true;
+    return timeline_end(timeline, END_SKIPPED,
+                        "SIGSTOP did not reach worker %c; start it directly, and not through "
+                        "docker run or a daemon",
+                        worker_letter(worker->index));
+}
+
 /* Skips the story, because this worker may rightly have the lock. */
 static bool skip_for(struct timeline *timeline, const struct worker *worker)
 {
     char name = worker_letter(worker->index);
     int64_t last_sign = last_request(timeline, worker->index, 0);
     if (worker->stopped && last_sign > worker->stopped_at + timeline->lease) {
-        timeline->signals_missed = true;
-        return timeline_end(timeline, END_SKIPPED,
-                            "SIGSTOP did not reach worker %c, which kept sending requests; start "
-                            "it directly, and not through docker run or a daemon",
-                            name);
+        return skip_unreached(timeline, worker);
     }
     if (worker->holds) {
         return timeline_end(timeline, END_SKIPPED,
@@ -315,25 +320,36 @@ bool must_wait(struct stage *stage, struct worker *worker)
     return probe(stage, worker, rival_sure_until(stage, worker));
 }
 
-/* The worker must be seen to wait near the end, or a stall could hide a key that expires early. */
-bool must_wait_to_the_end(struct stage *stage, struct worker *worker)
+/* The worker begins only now, because a slow retry could miss the short time that is left. */
+static bool try_until(struct stage *stage, struct worker *worker, int64_t until)
 {
-    enum { LAST_PART = 450 * MS };   /* within the fraction of an odd lease */
-    if (!must_wait(stage, worker)) {
-        return false;
+    int64_t slept = worker->slept;
+    bool has_decided = false;
+    worker_want(worker);
+    while (!worker->holds && stage_turn(stage) && timeline_now(stage->timeline) < until) {
+        slept = is_unheard(stage, worker) ? worker->slept : slept;
+        has_decided = has_decided || worker->call == CALL_NONE || worker->slept > slept ||
+                      has_rested(stage, worker);
+    }
+    return has_decided || end_too_late(stage, worker);
+}
+
+bool must_wait_at_the_end(struct stage *stage, struct worker *worker)
+{
+    enum { LEASE_MAX = 30000 * MS, EXPIRY_LAG = 10 * MS };
+    struct timeline *timeline = stage->timeline;
+    int holder = find_holder(stage);
+    if (holder == NO_WORKER || worker->holds) {
+        return must_wait(stage, worker);
+    }
+    if (timeline->lease > LEASE_MAX) {
+        return timeline_end(timeline, END_SKIPPED,
+                            "the tolerance of 1 %% hides the end of a lease over 30 s");
     }
 
-    const struct timeline *timeline = stage->timeline;
-    int64_t until = rival_sure_until(stage, worker);
-    int64_t waited = worker_waited(worker);
-    while (worker->wants && timeline_now(timeline) < until) {
-        waited = timeline_now(timeline) < until - LAST_PART ? worker_waited(worker) : waited;
-        if (!stage_turn(stage)) {
-            return false;
-        }
-    }
-    bool came_early = worker->holds && worker->answered < until;
-    return came_early || worker_waited(worker) > waited || end_too_late(stage, worker);
+    int64_t begin = stage->workers[holder].answered + timeline->lease - ODD_FRACTION + EXPIRY_LAG;
+    return stage_pause(stage, begin - timeline_now(timeline)) &&
+           try_until(stage, worker, rival_sure_until(stage, worker));
 }
 
 bool let_pass(struct stage *stage, int64_t span)
@@ -540,7 +556,9 @@ bool await_trap(struct stage *stage, struct worker *worker)
 
 bool stop(struct stage *stage, struct worker *worker)
 {
-    (void)stage;
+    if (worker_is_elsewhere(worker)) {
+        return skip_unreached(stage->timeline, worker);
+    }
     worker_set_stopped(worker, true);
     return true;
 }
@@ -618,11 +636,6 @@ bool set_clock_forward(struct stage *stage, struct worker *worker, int64_t span)
                  in_seconds(clock->shift_us + span));
     return wall_clock_shift(clock, span) ||
            timeline_end(stage->timeline, END_FATAL, "cannot write %s", clock->file);
-}
-
-bool set_clock_back(struct stage *stage, struct worker *worker, int64_t span)
-{
-    return set_clock_forward(stage, worker, -span);
 }
 
 bool fail_over(struct stage *stage)

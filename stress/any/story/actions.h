@@ -18,7 +18,7 @@ bool require_fence(struct stage *stage, struct worker *worker);
 
 /* Probes and pauses. */
 bool must_wait(struct stage *stage, struct worker *worker);
-bool must_wait_to_the_end(struct stage *stage, struct worker *worker);
+bool must_wait_at_the_end(struct stage *stage, struct worker *worker);
 bool must_not_wait(struct stage *stage, struct worker *worker);
 bool check_lock(struct stage *stage, struct worker *worker);
 bool work(struct stage *stage, struct worker *worker, int64_t span);
@@ -37,7 +37,6 @@ bool recover_server(struct stage *stage, int server, int64_t span);
 bool jump_forward(struct stage *stage, int server, int64_t span);
 bool jump_back(struct stage *stage, int server, int64_t span);
 bool set_clock_forward(struct stage *stage, struct worker *worker, int64_t span);
-bool set_clock_back(struct stage *stage, struct worker *worker, int64_t span);
 bool fail_over(struct stage *stage);
 
 /* Runs until a waiter has answered, or only `spare` is left of the holder's lease. */

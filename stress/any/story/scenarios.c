@@ -1,5 +1,10 @@
 #include "stress/any/story/scenarios.h"
 
+/* A clock is blamed only if these steps have worked, which give each worker a second hold. */
+#define WITH_EQUAL_CLOCKS \
+    "A acquires; A releases; B acquires; B releases\n" \
+    "A acquires; B must wait; A releases; B acquires; B releases\n"
+
 const struct scenario scenarios[] = {
     {"calm", "A held lock makes a second worker wait, and a release lets it in.",
      "A acquires; B must wait; A releases; B acquires; A must wait"},
@@ -12,7 +17,7 @@ const struct scenario scenarios[] = {
 
     {"odd-lease", "A lease is not rounded down to whole seconds.",
      "the lease is not a whole number of seconds\n"
-     "A acquires; B must wait for the whole lease"},
+     "A acquires; B must wait at the end of the lease"},
 
     {"long-wait", "A worker that waits for longer than a lease gets a lock that it can use.",
      "A acquires; B starts to acquire; C starts to acquire; 0.6 leases pass\n"
@@ -110,14 +115,13 @@ const struct scenario scenarios[] = {
      "A acquires; B must wait; the server's clock jumps 2 leases back; A releases\n"
      "B acquires; A must wait"},
 
-    /* The first line shows that the same steps work with equal clocks. */
     {"client-ahead", "A worker whose clock is ahead does not take a held lock.",
-     "A acquires; B must wait; A releases; B acquires; B releases\n"
-     "B's clock jumps 2 leases forward; A acquires; B must wait; 0.1 leases pass"},
+     WITH_EQUAL_CLOCKS "B's clock jumps 2 leases forward; A acquires; B must wait"},
 
+    /* If A's own clock were set back, the kernel would end all of its timed waits at once. */
     {"client-behind", "A worker whose clock is behind gets its whole lease.",
-     "A acquires; B must wait; A releases; B acquires; B releases\n"
-     "A's clock jumps 2 leases back; A acquires; B must wait; 0.1 leases pass"},
+     WITH_EQUAL_CLOCKS "the server's clock jumps 2 leases forward\n"
+                       "B's clock jumps 2 leases forward; A acquires; B must wait"},
 
     {"storm", "The lock excludes while random requests and replies are lost or late.",
      "all compete for 4 leases under random faults"},
@@ -171,6 +175,10 @@ const struct scenario scenarios[] = {
     {"split-brain", "A worker that reaches only a minority does not get the lock.",
      "the minority runs out of memory; A acquires; A is cut off from the minority\n"
      "the minority recovers; B is cut off from the majority; B must wait"},
+
+    {"live-minority", "A worker does not count only the servers that accept its connections.",
+     "the minority runs out of memory; A acquires; A is cut off from the minority\n"
+     "the minority recovers; the majority is killed; B must wait"},
 
     {"restart-one", "A lock on all servers survives when one restarts without data.",
      "A acquires; 0.1 leases pass; server 1 restarts empty; B must wait"},

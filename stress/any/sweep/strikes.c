@@ -9,28 +9,28 @@
 enum { PARTS_MAX = 7, SCRIPT_MAX = 2000 };
 
 const struct situation situations[] = {
-    {"sweep-free", "Strikes each request that takes a free lock.", ACQUIRES, "",
+    {"sweep-free", "Tests each request that takes a free lock.", ACQUIRES, "",
      "A starts to acquire", "A acquires; 0.05 leases pass", ""},
 
-    {"sweep-release", "Strikes each request of a release, up to the delete.", RELEASES,
-     "A acquires", "A starts to release", "A answers; 0.1 leases pass", ""},
+    {"sweep-release", "Tests each request of a release, up to the delete.", RELEASES, "A acquires",
+     "A starts to release", "A answers; 0.1 leases pass", ""},
 
-    {"sweep-hold", "Strikes each request that a holder sends by itself, such as a renewal.", HOLDS,
+    {"sweep-hold", "Tests each request that a holder sends by itself, such as a renewal.", HOLDS,
      "A acquires", "", "1.1 leases pass", ""},
 
-    {"sweep-check", "Strikes each request with which a holder checks its lock.", CHECKS,
-     "A acquires", "A starts to check its lock", "A answers", ""},
+    {"sweep-check", "Tests each request with which a holder checks its lock.", CHECKS, "A acquires",
+     "A starts to check its lock", "A answers", ""},
 
-    {"sweep-busy", "Strikes each request of a worker that finds the lock held.", ACQUIRES,
+    {"sweep-busy", "Tests each request of a worker that finds the lock held.", ACQUIRES,
      "C acquires", "A starts to acquire", "A tries; 0.2 leases pass", "C releases"},
 
-    {"sweep-handover", "Strikes each request of a waiter whose turn comes.", ACQUIRES,
+    {"sweep-handover", "Tests each request of a waiter whose turn comes.", ACQUIRES,
      "C acquires; A tries; A pauses between attempts", "C releases first", "A acquires", ""},
 
-    {"sweep-dead", "Strikes each request that takes over from a dead holder.", ACQUIRES,
+    {"sweep-dead", "Tests each request that takes over from a dead holder.", ACQUIRES,
      "C acquires; C is killed; 1.1 leases pass", "A starts to acquire", "A acquires", ""},
 
-    {"sweep-again", "Strikes each request of a worker that has held the lock before.", ACQUIRES,
+    {"sweep-again", "Tests each request of a worker that has held the lock before.", ACQUIRES,
      "A acquires; A releases", "A starts to acquire", "A acquires", ""},
 
     {0},
