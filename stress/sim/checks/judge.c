@@ -98,9 +98,11 @@ void judge_giver_up(struct world *world, const struct socket *socket)
     }
     client->may_change_id = true;
 
+    /* A parked socket may still lead to a stranger that has since left the master's address. */
+    bool is_master = socket->host == world->fleet.master && socket->stranger_at != socket->host;
     bool abandoned = !socket->used && world->now - socket->dialled_at >= ABANDONED_US;
-    if (world->fleet.stands && socket->host == world->fleet.master && net_is_sound(socket) &&
-        !abandoned && socket->route.role != ROLE_SCOUT && socket->connects_at > world->strict_at &&
+    if (world->fleet.stands && is_master && net_is_sound(socket) && !abandoned &&
+        socket->route.role != ROLE_SCOUT && socket->connects_at > world->strict_at &&
         !client->hurries) {
         find(world, "client %d gives up a connection to the master for nothing", socket->client);
     }
