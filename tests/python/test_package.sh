@@ -23,7 +23,10 @@ borrow build/release/any "$any" '--lease-ms 400 --attempts 8 --scenario calm,sto
 "$python" -m venv --without-pip --system-site-packages "$work/venv"
 activate=". '$work/venv/bin/activate'"
 
+# Git for Windows checks out a link as a file of text.
+mv "$checkout/python/cli/base" "$work/link" && readlink "$work/link" >"$checkout/python/cli/base"
 typed "$activate; $(block docs/contributing/testing.md 'make python')"
+mv "$work/link" "$checkout/python/cli/base"
 check 'its worker passes some scenarios of make stress-any' ends 0 'no violation in 3 runs'
 check 'make python installs the package' imports "$checkout/build/python"
 

@@ -11,7 +11,7 @@ NEEDS_python_tests := $(NEEDS_python) $(NEEDS_redis) $(NEEDS_certificates) gcc=g
     mypy=mypy pytest.py=python3-pytest gevent.py=python3-gevent eventlet.py=python3-eventlet \
     uwsgi_python3=uwsgi-plugin-python3 gunicorn.py=python3-gunicorn uvicorn.py=python3-uvicorn \
     fastapi.py=python3-fastapi celery.py=python3-celery redis.py=python3-redis \
-    apscheduler.py=python3-apscheduler strace=strace
+    apscheduler.py=python3-apscheduler strace=strace $(NEEDS_redis_cli)
 
 PYTHON_SUITES := 'tests/python/test_package.sh build/debug/any' tests/python/test_package_asan.sh
 
@@ -19,12 +19,16 @@ $(call TARGET,test-python,build/debug/any $(NEEDS_python_tests))
 test-python:  ## test the Python package, also under ASan
 	@$(RUNNER) build/debug/log $(PYTHON_SUITES)
 
-# pip writes into the folder that it builds, so it gets a copy.
+# pip writes into the folder that it builds, so it gets a copy. Git for Windows checks out a link
+# as a file of text, so the links are replaced with the originals.
+PYTHON_LINKS := dlock.h cli/base tools/hiredis
 $(call TARGET,python,$(NEEDS_python))
 python: build/python/dlock/py.typed  ## install the Python package into build/python
 build/python/dlock/py.typed: dlock.h \
     $(wildcard python/*.* python/dlock/*.* python/native/* cli/base/* tools/hiredis/*) | deps
 	@echo '  PIP  build/python'; rm -rf build/python build/python-source; mkdir -p build
-	$(Q)cp -RL python build/python-source
+	$(Q)cp -RP python build/python-source
+	$(Q)for link in $(PYTHON_LINKS); do rm -r build/python-source/$$link && \
+	    cp -RL $$link build/python-source/$$link || exit; done
 	$(Q)PIP_ROOT_USER_ACTION=ignore $(PYTHON) -m pip install --quiet --no-index --no-cache-dir \
 	    --no-build-isolation --target build/python build/python-source
