@@ -324,6 +324,46 @@ static const char *find_doubt(const char *text, struct span chosen, struct entry
     return NULL;
 }
 
+static size_t indentation(const char *text, const char *line)
+{
+    const char *start = line;
+    while (start > text && strchr(BLANKS, start[-1]) != NULL) {
+        start--;
+    }
+    return (size_t)(line - start);
+}
+
+/* As "[test]" in an INI file. In YAML: "---", or a key or an item above a deeper line. */
+static bool begins_section(const char *text, const char *line, const char *next_line)
+{
+    bool may_nest = *line == '-' || line[strcspn(line, ":=" LINE_ENDS)] == ':';
+    return *line == '[' || is_next(line, "---") ||
+           (may_nest && indentation(text, next_line) > indentation(text, line));
+}
+
+static bool spans_equal(struct span one, struct span other)
+{
+    return one.length == other.length &&
+           (one.length == 0 || memcmp(one.from, other.from, one.length) == 0);
+}
+
+/* Does an earlier section end with another value of the chosen variable? */
+static bool sections_differ(const char *text, const struct entry *chosen)
+{
+    struct entry entry;
+    const char *previous = text;
+    bool differs = false;
+    for (const char *rest = text; next_entry(&rest, &entry); previous = entry.line) {
+        if (differs && begins_section(text, previous, entry.line)) {
+            return true;
+        }
+        if (spans_equal(entry.name, chosen->name)) {
+            differs = !spans_equal(entry.value, chosen->value);
+        }
+    }
+    return false;
+}
+
 /* Adds the number of the entry's line to an error. */
 static const char *name_line(const char *error, const char *text, const struct entry *entry)
 {
@@ -357,6 +397,10 @@ const char *url_text_parse(const char *text, size_t length, char url[URL_FILE_MA
     const char *doubt = find_doubt(text, chosen.name, &doubtful);
     if (doubt != NULL && chosen.error == NULL) {
         return name_line(doubt, text, &doubtful);
+    }
+
+    if (sections_differ(text, &chosen)) {
+        return name_line("has different URLs in several sections", text, &chosen);
     }
 
     const char *error = add_value(url, &chosen);

@@ -137,6 +137,17 @@ check '--url-file ignores commands on the variable that does not count' is_read
 from_file 'DLOCK_URL=@WRONG\nexport DLOCK_URL\nset -a\nFROM_THE_HOST\nDLOCK_URL=@URL'
 check '--url-file takes the last value after plain commands' is_read
 
+from_file '[live]\nREDIS_URL = @WRONG\n[test]\nREDIS_URL = @URL'
+check '--url-file refuses sections that differ' is_refused 'several sections (line 4)'
+for heading in 'test:' 'test: &test' 'test: # a comment' '"test":' '- name: test' '-' '---'; do
+    from_file "live:\n  REDIS_URL: @WRONG\n$heading\n  A: 1\n  REDIS_URL: @URL"
+    check "--url-file sees a section of YAML: $heading" is_refused 'several sections'
+done
+from_file 'web:\n  REDIS_URL: @URL\nworker:\n  REDIS_URL: "@URL"\nother:\n  A: 1'
+check '--url-file reads sections that agree' is_read
+from_file '[one]\nDLOCK_URL=@WRONG\n PATH+=:/opt\na[0]=1\necho note: x\nDLOCK_URL=@URL'
+check '--url-file takes the last value of one section' is_read
+
 # key_from VALUE: prints the key that a file with DLOCK_URL=VALUE selects.
 key_from() {
     printf 'DLOCK_URL=%s\n' "$1" >"$file"
