@@ -65,6 +65,57 @@ def test_an_exit_from_a_signal_handler_releases(server, handler):
     assert server.is_free()
 
 
+def test_an_exit_after_an_interruption_releases(server):
+    server.run("""
+        import asyncio, contextlib, gevent, signal
+        from signal import SIGALRM
+
+        def soon():
+            signal.setitimer(signal.ITIMER_REAL, 0.01)
+
+        def catches(handler):
+            signal.signal(SIGALRM, handler)
+            try:
+                signal.raise_signal(SIGALRM)
+            except BaseException:
+                sys.exit(0)
+
+        def cancels(*arguments):
+            del arguments  # the handler itself is not recognized
+            raise asyncio.CancelledError
+
+        def in_gevent(install):
+            install(SIGALRM, lambda *_: sys.exit(0))
+            gevent.spawn(soon)
+            gevent.sleep(PATIENCE)
+
+        async def task(handler):
+            asyncio.get_running_loop().add_signal_handler(SIGALRM, handler)
+            soon()
+            await asyncio.sleep(PATIENCE)
+
+        def is_kept(job, argument):
+            with contextlib.suppress(SystemExit), locks.acquire("key", keep=1000):
+                job(argument)
+            return server("del", "key") == "1"
+
+        async def finishes():
+            sys.exit(0)
+
+        def handles_a_timeout(seconds):
+            try:
+                asyncio.run(asyncio.wait_for(asyncio.sleep(PATIENCE), seconds))
+            except asyncio.TimeoutError:
+                sys.exit(0)
+
+        assert is_kept(asyncio.run, finishes()) and is_kept(handles_a_timeout, 0.01)
+        kept = [is_kept(catches, signal.default_int_handler), is_kept(catches, lambda *_: 1 / 0),
+                is_kept(catches, cancels), is_kept(asyncio.run, task(sys.exit)),
+                is_kept(in_gevent, signal.signal), is_kept(in_gevent, gevent.signal_handler)]
+        assert not any(kept), kept
+    """)
+
+
 def test_anything_else_releases(locks, server):
     for end in KeyError(), SystemExit(1), SystemExit(0.0), SystemExit("failed"), GeneratorExit():
         with pytest.raises(type(end)), locks.acquire("key", keep=1000):
