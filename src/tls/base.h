@@ -1,6 +1,7 @@
 /* Starts OpenSSL, and connects it to the table of system calls. */
 #pragma once
 #include "base/config.h"
+#include "base/modules.h"
 #include "url/url.h"
 #include "factory/factory.h"
 
@@ -88,6 +89,9 @@ static bool dlocki_tls_usable(void)
 #endif
 }
 
+/* OpenSSL's code runs when a thread that has used it ends, so its library must stay loaded. */
+static bool dlocki_openssl_is_kept;
+
 #ifndef DLOCKI_MSVC   /* there dlock_open turns the exit handler off, if it is the first user */
 static void *dlocki_tls_malloc(size_t size, const char *file, int line)
 {
@@ -111,5 +115,7 @@ __attribute__((constructor(200))) static void dlocki_tls_before_main(void)
     if (replaced) {
         (void)CRYPTO_set_mem_functions(allocate, NULL, NULL);
     }
+    dlocki_openssl_is_kept =
+        dlocki_module_keep_at_load(OpenSSL_version(OPENSSL_VERSION), "OpenSSL_version");
 }
 #endif

@@ -186,8 +186,9 @@ static bool dlocki_tls_open(dlock_factory *factory, const char *const *words, dl
         return dlocki_say(error, DLOCK_REFUSED, 0, "The server %s.", dlocki_says_shut_down);
     }
 
-    /* OpenSSL's code runs when a thread that has used it ends, and a plugin may contain OpenSSL. */
-    dlocki_module_keep(OpenSSL_version(OPENSSL_VERSION));
+    if (!dlocki_openssl_is_kept) {
+        dlocki_module_keep(OpenSSL_version(OPENSSL_VERSION));   /* a plugin may contain OpenSSL */
+    }
 
     ERR_clear_error();   /* the program's errors are not the reason for a failure here */
     tls = (dlocki_tls *)OPENSSL_zalloc(sizeof *tls);

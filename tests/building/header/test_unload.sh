@@ -5,7 +5,7 @@
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
 cp dlock.h tests/building/compile/plugin.c tests/building/compile/unloader.c \
-    tests/building/compile/forker.c tests/building/compile/tls_unloader.c "$work"
+    tests/building/compile/forker.c tests/building/compile/tls_*.c "$work"
 cd "$work" || exit 1
 
 run 120 sh -ec "${CC:-cc} -rdynamic -o unloader unloader.c -ldl -lpthread
@@ -37,6 +37,30 @@ check 'it compiles with TLS' is "$status" 0
 link="${CC:-cc} -shared -o plugin.so plugin.o ${HIREDIS_LIBS:--lhiredis}"
 run 120 sh -ec "$link ${TLS_LIBS:--lssl -lcrypto}; ./tls_unloader rediss://localhost"
 check 'a plugin with a shared OpenSSL is unloaded' says unloaded
+run 30 sh -ec "$link -fPIC tls_service.c ${TLS_LIBS:--lssl -lcrypto} -lpthread
+    ./tls_unloader rediss://localhost"
+check "a plugin's constructor may wait for a thread that opens a factory" says opened
+
+# Unlike the system's OpenSSL, this library is not marked to stay loaded.
+whole='-Wl,--whole-archive -l:libssl.a -l:libcrypto.a -Wl,--no-whole-archive -ldl -lpthread'
+run 120 sh -ec "${CC:-cc} -shared -o libsecure.so $whole
+    $link ./libsecure.so; ./tls_unloader rediss://localhost"
+check 'a separate library with OpenSSL outlives the plugin' says unloaded
+
+# The outer library has its own OpenSSL, of which one function is enough here.
+cat >order.c <<'END'
+#include <stdio.h>
+__attribute__((constructor)) static void start(void) { printf("%d", OUTER); }
+#if OUTER
+const char *OpenSSL_version(int kind) { return "outer"; }
+int main(void) { return 0; }
+#endif
+END
+run 120 sh -ec "$link -fPIC -DOUTER=0 order.c ${TLS_LIBS:--lssl -lcrypto}
+    ${CC:-cc} -shared -fPIC -DOUTER=1 -o outer.so order.c -Wl,--no-as-needed ./plugin.so
+    ${CC:-cc} -o order ./outer.so; ./order"
+check 'constructors keep their order' is "$(tail -n 1 "$out")" 01
+
 run 120 sh -ec "$link -l:libssl.a -l:libcrypto.a -Wl,--exclude-libs,ALL -ldl -lpthread
     ./tls_unloader rediss://localhost"
 check 'a plugin that has used its static OpenSSL stays loaded' says kept
