@@ -4,6 +4,7 @@
 #define OWN_SERVER_H
 
 #include "parent.h"
+#include "server_program.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -65,16 +66,18 @@ static bool own_server_directory(struct own_server *server, const char *name)
  * give back; and no longer life than the example's, whatever ends that. */
 static void own_server_become(const struct own_server *server, pid_t parent)
 {
-    static const char *const programs[] = {"redis-server", "valkey-server"};
+    /* clang-format off */
+    const char *const arguments[] = {
+        "--port", "0", "--unixsocket", server->address.sun_path, "--unixsocketperm", "700",
+        "--save", "", "--appendonly", "no", "--dir", server->directory, NULL};
+    /* clang-format on */
     sigset_t none;
     sigemptyset(&none);
     setsid();
     bool has_parent = end_with_parent(parent, SIGKILL);
     sigprocmask(SIG_SETMASK, &none, NULL);
-    for (size_t i = 0; has_parent && i < sizeof programs / sizeof programs[0]; i++) {
-        execlp(programs[i], programs[i], "--port", "0", "--unixsocket", server->address.sun_path,
-               "--unixsocketperm", "700", "--save", "", "--appendonly", "no", "--dir",
-               server->directory, "--logfile", "/dev/null", (char *)NULL);
+    if (has_parent) {
+        redis_become(server->directory, NULL, arguments);
     }
     _exit(EXIT_FAILURE);
 }
@@ -113,8 +116,7 @@ static bool own_server_start(struct own_server *server, const char *name)
         struct timespec pause = {0, OWN_SERVER_LOOK_MS * 1000000L};
         nanosleep(&pause, NULL);
     }
-    sprintf(server->why, "no redis-server could be started; install it (Debian: apt install "
-                         "redis-server; macOS: brew install redis), or name a server with --url");
+    redis_explain(REDIS_NOT_STARTED, server->directory, server->why, sizeof server->why);
     return false;
 }
 
@@ -125,6 +127,9 @@ static void own_server_stop(const struct own_server *server)
         waitpid(server->pid, NULL, 0);
     }
     if (server->directory[0] != '\0') {
+        char log[REDIS_LOG_PATH_MAX];
+        redis_log_path(server->directory, log);
+        unlink(log);
         unlink(server->address.sun_path);
         rmdir(server->directory);
     }

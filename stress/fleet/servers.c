@@ -59,7 +59,6 @@ void servers_complain(const struct servers *servers)
 {
     complain("cannot start the servers: %s", servers->why);
     if (servers->masters->directory[0] != '\0') {
-        redis_show_log(servers->masters->directory);
         complain("it needs openssl, and a server built with TLS; DLOCK_TEST_SERVER can name one");
     }
 }

@@ -157,6 +157,7 @@ run 10 env PATH=/nowhere "$dinner"
 check 'no redis-server: status 2' is "$status" 2
 check 'no redis-server: says so' says 'redis-server'
 leaves_nothing 'no redis-server'
+shows_last_words demo "$dinner"
 
 run 10 env TMPDIR=/nowhere/at/all "$dinner"
 check 'no TMPDIR: status 2' is "$status" 2

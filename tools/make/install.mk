@@ -41,7 +41,7 @@ GET = if [ "$$(find dlock.h $(2) -newer build/release/$(1) 2>&1)" ]; \
     then $(CC) -std=gnu11 -I. $(release_FLAGS) $(HIREDIS_CFLAGS) $(CPPFLAGS) $(CFLAGS) $(LDFLAGS) \
     -o "$$work/$(1)" $(call SOURCES_OF,$(1)) $(call LIBS_OF,release,$(1)); \
     else cp build/release/$(1) "$$work"; fi
-STRESS_SOURCES := $(filter stress/% tests/harness/%,$(SOURCES))
+STRESS_SOURCES := $(filter stress/% tests/harness/% examples/server_program.h,$(SOURCES))
 # Sets $why, after a failure of the compiler that is logged in $work/log.
 WHY_NOT_BUILT = \
     missing=$$(sh tools/packages/deps.sh missing $(call NEEDS_OF,build/release/dlock)); \

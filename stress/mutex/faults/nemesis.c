@@ -190,7 +190,7 @@ static void look_after(struct nemesis *nemesis)
         replies->until = 0;
     }
     if (server != NULL && !down && server_ended(server)) {
-        give_up(nemesis, "%.200s", server->why);
+        give_up(nemesis, "%s", server->why);
     }
     if (nemesis->proxy.counts != NULL && proxy_ended(&nemesis->proxy)) {
         give_up(nemesis, "%.200s", nemesis->proxy.why);

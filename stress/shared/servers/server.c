@@ -34,7 +34,7 @@ bool server_begin(struct server *server)
         "--protected-mode", "no",
         "--unixsocket", server->socket, "--unixsocketperm", "700", "--save", "",
         "--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-min-size", "8mb",
-        "--dir", server->directory, "--logfile", "/dev/null", NULL};
+        "--dir", server->directory, NULL};
     /* clang-format on */
     snprintf(port, sizeof port, "%d", server->port);
     server->pid = redis_start(server->directory, server->under, arguments);
@@ -53,10 +53,12 @@ bool server_ended(struct server *server)
 {
     int status;
     if (server->pid > 0 && waitpid(server->pid, &status, WNOHANG) == server->pid) {
+        char what[64];
         server->pid = 0;
-        snprintf(server->why, sizeof server->why, "the server ended by itself, by %s %d",
+        snprintf(what, sizeof what, "the server ended by itself, by %s %d",
                  WIFSIGNALED(status) ? "signal" : "status",
                  WIFSIGNALED(status) ? WTERMSIG(status) : WEXITSTATUS(status));
+        redis_explain(what, server->directory, server->why, sizeof server->why);
     }
     return server->pid == 0;
 }
@@ -70,9 +72,7 @@ static bool server_launch(struct server *server)
     if (redis_wait(&server->pid, server->socket, NULL)) {
         return true;
     }
-    snprintf(server->why, sizeof server->why,
-             "no redis-server could be started; install it (Debian: apt install redis-server), or "
-             "name a server with --url");
+    redis_explain(REDIS_NOT_STARTED, server->directory, server->why, sizeof server->why);
     return false;
 }
 

@@ -10,7 +10,6 @@ set -u
 
 dlock=$(realpath "${1:?usage: sh tests/cli/connection/test_command_scriptless.sh PROGRAM}")
 cd "$(dirname "$0")/../../.." || exit 1
-server_program=${DLOCK_TEST_SERVER-}
 . tests/harness/command/command.sh
 
 check_plain_lock() {

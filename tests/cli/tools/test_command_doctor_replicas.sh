@@ -47,16 +47,18 @@ check 'two replicas: the advice is the setting' finds warning 'min replicas .*lo
 claims() {
     mkdir "$work/$1"
     python3 - "$(redis info server | sed -n 's/^redis_version:\([0-9.]*\).*/\1/p')" "$1" \
-        "$(which redis-server)" "$work/$1/redis-server" <<'END'
+        "/proc/$(redis info server | sed -n 's/^process_id:\([0-9]*\).*/\1/p')/exe" \
+        "$work/$1/redis-server" <<'END'
 import sys
 real, claimed = (version.encode() + b"\0" for version in sys.argv[1:3])
 program = open(sys.argv[3], "rb").read()
 open(sys.argv[4], "wb").write(program.replace(real, claimed.ljust(len(real), b"\0")))
 END
     chmod +x "$work/$1/redis-server"
-    path=$PATH PATH=$work/$1:$PATH
+    named=${DLOCK_TEST_SERVER-}
+    export DLOCK_TEST_SERVER="$work/$1/redis-server"
     serve "$plain" && master=$url
-    PATH=$path
+    DLOCK_TEST_SERVER=$named
 }
 
 claims 6.2.6 && doctor

@@ -21,11 +21,12 @@ replies() {
 boot() {
     booted=$(home_of "$1")
     # shellcheck disable=SC2046 # words
-    redis-server $(cat "$booted/arguments") --port "${1##*:}" --bind 127.0.0.1 --dir "$booted" \
-        --unixsocket "$booted/socket" >>"$booted/log" 2>&1 &
+    sh "$server_script" $(cat "$booted/arguments") --port "${1##*:}" --bind 127.0.0.1 \
+        --dir "$booted" --unixsocket "$booted/socket" >>"$booted/log" 2>&1 &
     booted_pid=$!
     echo "$booted_pid" >"$booted/pid"
-    until_true 60 eval "has_exited $booted_pid || replies $1 PONG ping" && replies "$1" PONG ping
+    until_true 60 eval "has_exited $booted_pid || replies $1 PONG ping"
+    replies "$1" PONG ping || server_failed "$booted/log"
 }
 # halt URL [SIGNAL]
 halt() {

@@ -167,7 +167,8 @@ bool site_runs(struct member *members, int count, char *why)
     for (int i = 0; i < count; i++) {
         if (members[i].pid > 0 && waitpid(members[i].pid, NULL, WNOHANG) != 0) {
             members[i].pid = 0;
-            return site_fail(why, "a server ended at once; is redis-server installed?");
+            redis_explain(REDIS_NOT_STARTED, members[i].directory, why, MEMBER_WHY_MAX);
+            return false;
         }
     }
     return true;

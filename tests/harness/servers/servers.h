@@ -1,9 +1,11 @@
 /* Starts and stops the private Redis servers of the tests, the stress programs and the benchmarks.
  * The caller chooses the server's options, and how to report a failure.
  *
- * All code is in this header, for C and C++, so a program needs no further object or library. */
+ * All code is in headers, for C and C++, so a program needs no further object or library. */
 #ifndef SERVERS_H
 #define SERVERS_H
+
+#include "examples/server_program.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -140,27 +142,6 @@ static inline void process_kill(volatile pid_t *pid)
 
 /* -------------------------------------------------------------------------------------- servers */
 
-/* `program` is a path, a name in PATH, or a shell command with arguments. Returns on failure. */
-static inline void redis_exec(const char *const *under, const char *program,
-                              const char *const *arguments)
-{
-    enum { WORDS_MAX = 128 };
-    char line[4096];
-    const char *words[WORDS_MAX + 1] = {NULL};
-    const char *plain[] = {program, NULL};
-    const char *shell[] = {"/bin/sh", "-c", line, "server", NULL};
-    bool is_command = strchr(program, ' ') != NULL && access(program, X_OK) != 0;
-    const char *const *parts[] = {under, is_command ? &shell[0] : &plain[0], arguments};
-    snprintf(line, sizeof line, "exec %s \"$@\"", program);
-    for (int i = 0, count = 0; i < 3; i++) {
-        for (int j = 0; parts[i] != NULL && parts[i][j] != NULL && count < WORDS_MAX; j++) {
-            words[count++] = parts[i][j];
-        }
-    }
-    execvp(words[0], (char *const *)words);
-    dprintf(STDERR_FILENO, "cannot execute %s: %s\n", words[0], strerror(errno));
-}
-
 /* Starts $DLOCK_TEST_SERVER, or else redis-server or valkey-server, and does not wait for it.
  * `under` is NULL or a command that runs it, such as valgrind. As in a shell, it may begin with
  * NAME=VALUE. Both lists end with NULL. Its output goes to server.log in the directory.
@@ -171,8 +152,6 @@ static inline void redis_exec(const char *const *under, const char *program,
 static inline pid_t redis_start(const char *directory, const char *const *under,
                                 const char *const *arguments)
 {
-    const char *program = getenv("DLOCK_TEST_SERVER");
-    char log[256];
     sigset_t none;
     pid_t parent = getpid();
     pid_t pid = fork();
@@ -187,27 +166,19 @@ static inline pid_t redis_start(const char *directory, const char *const *under,
     for (int fd = 0; fd < 4096; fd++) {
         close(fd);
     }
-    snprintf(log, sizeof log, "%.200s/server.log", directory);
-    if (getppid() != parent || open("/dev/null", O_RDONLY) != STDIN_FILENO ||
-        open(log, O_WRONLY | O_CREAT | O_APPEND, 0600) != STDOUT_FILENO || dup(STDOUT_FILENO) < 0) {
+    if (getppid() != parent || open("/dev/null", O_RDONLY) != STDIN_FILENO) {
         _exit(126);
     }
     for (; under != NULL && *under != NULL && strchr(*under, '=') != NULL; under++) {
         putenv((char *)*under);
     }
-    if (program != NULL && program[0] != '\0') {
-        redis_exec(under, program, arguments);
-    } else {
-        redis_exec(under, "redis-server", arguments);
-        redis_exec(under, "valkey-server", arguments);
-    }
-    _exit(127);
+    redis_become(directory, under, arguments);
 }
 
 static inline void redis_show_log(const char *directory)
 {
     char line[512];
-    snprintf(line, sizeof line, "%.200s/server.log", directory);
+    redis_log_path(directory, line);
     FILE *file = fopen(line, "r");
     while (file != NULL && fgets(line, sizeof line, file) != NULL) {
         fprintf(stderr, "  server: %s", line);
@@ -225,11 +196,13 @@ static inline void redis_ping_end(int *probe)
     *probe = 0;
 }
 
-/* Sends PING to a unix socket without blocking. Returns '+' for PONG, '-' for an error such as
- * LOADING, and 0 for no reply yet. `probe`, at first 0, keeps the connection between calls. */
-static inline char redis_ping(const char *path, int *probe)
+enum { REDIS_REPLY_MAX = 128 };
+
+/* Sends PING to a unix socket without blocking. `reply` is empty if there is none yet. `probe`, at
+ * first 0, keeps the connection between calls. */
+static inline void redis_ping_text(const char *path, int *probe, char reply[REDIS_REPLY_MAX])
 {
-    char reply[128] = "";
+    memset(reply, 0, REDIS_REPLY_MAX);
     bool sent = *probe > 0;
     if (!sent) {
         struct sockaddr_un address = {AF_UNIX, ""};
@@ -238,9 +211,16 @@ static inline char redis_ping(const char *path, int *probe)
         sent = *probe > 0 && connect(*probe, (struct sockaddr *)&address, sizeof address) == 0 &&
                send(*probe, "PING\r\n", 6, MSG_NOSIGNAL) == 6;
     }
-    if (!sent || recv(*probe, reply, sizeof reply, 0) >= 0 || errno != EAGAIN) {
+    if (!sent || recv(*probe, reply, REDIS_REPLY_MAX - 1, 0) >= 0 || errno != EAGAIN) {
         redis_ping_end(probe);
     }
+}
+
+/* The same. Returns '+' for PONG, '-' for an error such as LOADING, and 0 for no reply yet. */
+static inline char redis_ping(const char *path, int *probe)
+{
+    char reply[REDIS_REPLY_MAX];
+    redis_ping_text(path, probe, reply);
     return reply[0];
 }
 

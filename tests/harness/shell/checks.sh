@@ -159,18 +159,36 @@ until_true() {
     done
 }
 
+server_script=$PWD/tools/packages/server.sh
+# server_failed LOG: shows why a server did not start, and fails.
+server_failed() { tail -n 4 "$1" | sed 's/^/  server: /' >&2 && false; }
+
 # launch_server NAME ARGUMENT...: starts a server on $work/NAME.sock, with the library $preload if
 # that is set, and sets server_pid. Fails if it does not reply. Scripts do not use servers.h,
 # because each would then need one more program to be built first.
 launch_server() {
     launched=$work/$1
     shift
-    env ${preload:+LD_PRELOAD="$preload"} "${server_program:-redis-server}" "$@" \
+    env ${preload:+LD_PRELOAD="$preload"} sh "$server_script" "$@" \
         --unixsocket "$launched.sock" --dir "$work" >"$launched.log" 2>&1 &
     server_pid=$!
-    until_true 60 eval 'has_exited "$server_pid" || server_replies' && server_replies
+    until_true 60 eval 'has_exited "$server_pid" || server_replies'
+    server_replies || server_failed "$launched.log"
 }
 server_replies() { redis-cli -s "$launched.sock" ping 2>&1 | grep -qE 'PONG|NOAUTH'; }
+
+# shows_last_words NAME COMMAND...: the command starts a private server, which fails.
+shows_last_words() {
+    tested=$1
+    shift
+    # shellcheck disable=SC2016 # the stand-in expands it
+    echo 'seq 500; echo "1:M 1 Jan # The locale is $LC_ALL."; exit 1' >"$work/failing"
+    run 60 env -u LC_ALL LANG=zz_ZZ DLOCK_TEST_SERVER="sh $work/failing" "$@"
+    check "$tested: a private server's last words are shown" \
+        eval "is $status 2 && says '500 | The locale' && ! says install"
+    check "$tested: a private server needs no locale" says 'The locale is C.'
+    check "$tested: its log is removed" no_file
+}
 
 # A server of the user's, as it were: at $socket, and asked with `redis`.
 socket=$work/own.sock

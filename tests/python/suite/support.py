@@ -56,10 +56,15 @@ class Server:
         self.url = self.url_with("")
 
     def start(self):
-        command = ["redis-server", "--port", "0", "--bind", "127.0.0.1", "--save", "",
-                   "--unixsocket", self.socket, "--dir", self.folder, "--logfile", "log"]
-        self.process = subprocess.Popen(command, env=WITHOUT_ASAN)
-        until(lambda: self("ping") == "PONG")
+        script = pathlib.Path(__file__).parents[3] / "tools/packages/server.sh"
+        command = ["sh", script, "--port", "0", "--bind", "127.0.0.1", "--save", "",
+                   "--unixsocket", self.socket, "--dir", self.folder]
+        log = pathlib.Path(self.folder, "log")
+        with log.open("a") as output:
+            self.process = subprocess.Popen(command, env=WITHOUT_ASAN, stdout=output, stderr=output)
+
+        until(lambda: self.process.poll() is not None or self("ping") == "PONG")
+        assert self.process.poll() is None, log.read_text()
 
     def stop(self):
         """The next start has the same data."""
