@@ -2,6 +2,7 @@
 #include "stress/mutex/run.h"
 #include "stress/mutex/settings.h"
 #include "stress/shared/program/program.h"
+#include "stress/shared/servers/disk_watch.h"
 #include "stress/shared/servers/link.h"
 #include "stress/shared/workers/sweep.h"
 
@@ -48,9 +49,26 @@ static void show_progress(int64_t now)
     shown = acquired;
 }
 
-static bool nemesis_can_go_on(void)
+static const char *disk_trouble(int64_t now)
 {
-    const char *trouble = nemesis_trouble(run.nemesis);
+    static struct disk_watch watches[FLEET_MEMBERS + NODES_MAX];
+    if (run.origin == ORIGIN_SERVER) {
+        return disk_watch_trouble(&watches[0], run.server.socket, now);
+    }
+
+    const struct member *members = settings.sentinel ? run.fleet.members : run.nodes.members;
+    int count = settings.sentinel ? FLEET_MEMBERS : run.nodes.count;
+    const char *trouble = NULL;
+    for (int i = 0; i < count && trouble == NULL; i++) {
+        trouble = disk_watch_trouble(&watches[i], members[i].socket, now);
+    }
+    return trouble;
+}
+
+static bool can_go_on(int64_t now)
+{
+    const char *trouble = disk_trouble(now);
+    trouble = trouble != NULL ? trouble : nemesis_trouble(run.nemesis);
     if (trouble != NULL) {
         clear_progress();
         complain("%s", trouble);
@@ -107,7 +125,7 @@ bool run_processes(void)
         }
         crew_wait(&run.crew.interrupted);
         bool replace = atomic_load(&run.work.witness->full) == 0;
-        good = crew_reap(&run.crew, replace) && nemesis_can_go_on();
+        good = crew_reap(&run.crew, replace) && can_go_on(now);
         show_progress(now);
         run.failed_fast = settings.fail_fast && has_violation();
     }

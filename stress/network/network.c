@@ -305,7 +305,11 @@ static int say_verdict(void)
             played = played && outcome->why[0] == '\0';
         }
     }
-    verdict_tell(stdout, acquisitions, violations);
+    if (played || violations > 0) {
+        verdict_tell(stdout, acquisitions, violations);
+    } else {
+        printf("verdict: none: a case could not be played\n");
+    }
     if (violations > 0) {
         return VIOLATED;
     }

@@ -4,6 +4,7 @@
 #include "stress/shared/workers/crew.h"
 #include "stress/network/hosts.h"
 #include "stress/shared/judge/picture.h"
+#include "stress/shared/servers/disk_watch.h"
 #include "stress/shared/servers/server.h"
 
 #include <arpa/inet.h>
@@ -30,6 +31,7 @@ static struct stage {
     struct outcome *outcome;
     struct hosts hosts;
     struct server server;
+    struct disk_watch disk_watch;
     struct work work;
     struct crew crew;
     struct role roles[ROLES_MAX];
@@ -95,6 +97,11 @@ void stage_wait(int64_t span_ms)
         crew_wait(&stage.crew.interrupted);
         crew_reap(&stage.crew, false);
         count_acquired();
+
+        const char *trouble = disk_watch_trouble(&stage.disk_watch, stage.server.socket, now_us());
+        if (trouble != NULL) {
+            fail(trouble);
+        }
     }
 }
 

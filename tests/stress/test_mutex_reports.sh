@@ -53,6 +53,18 @@ check 'its password is in no report' hides_password
 run 60 "$mutex" --seconds soon --json "$work/json"
 check 'a mistake ahead of the path of a report' grep -q 'takes a number' "$work/json"
 
+# A limit on the size of files has the effect of a full folder. The run must end by itself.
+echo "trap '' XFSZ; ulimit -f 32; DLOCK_TEST_SERVER='${DLOCK_TEST_SERVER-}'
+    exec sh '$server_script' \"\$@\"" >"$work/cramped"
+run 60 env DLOCK_TEST_SERVER="sh $work/cramped" "$mutex" --seconds 3600 --processes 2 --faults none
+check 'a server that cannot save: the run proves too little' \
+    eval "is $status 2 && says 'proves too little' && says MISCONF && ! says 'verdict: good'"
+leaves_nothing 'a server that cannot save'
+
+for setup in --processes=2 --sentinel --quorum=3; do
+    shows_last_words "$setup" "$mutex" "$setup"
+done
+
 # Each value exceeds the memory, so the next command evicts it.
 redis config set maxmemory-policy allkeys-random >/dev/null
 redis config set maxmemory 4mb >/dev/null
