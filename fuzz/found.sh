@@ -2,6 +2,9 @@
 # shellcheck disable=SC2154,SC2034 # the variables are those of the script that reads this
 # For power.sh and draw.sh: decides whether a run of $build/$target has found a planted fault.
 
+# shellcheck source=tests/harness/shell/leaks.sh
+. "$here/tests/harness/shell/leaks.sh"
+
 # rerun VARIABLE=NUMBER: runs the input that was found. A busy machine can cause a timeout too, so
 # only processor time proves an endless loop.
 rerun() (
@@ -13,6 +16,7 @@ rerun() (
 # fault that this variable activates. Sets `status` to 1 if the input always fails.
 has_found() {
     grep -q 'found a bug' out/said || return 1
+    drop_broken_leak_check "$build/$target" >&2
     rerun "$1=$2" && return 1
     rerun "$1=0" && return 0
 

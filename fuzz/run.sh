@@ -11,6 +11,7 @@
 seconds=${FUZZ_SECONDS:-60}
 here=$(dirname "$0")
 . "$here/../tests/harness/shell/load.sh"
+. "$here/../tests/harness/shell/leaks.sh"
 directory=$1
 if [ $# -lt 2 ] || [ "$directory" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0" >&2
@@ -79,6 +80,7 @@ finish() {
     rm -rf "$directory/work-$target"
 }
 
+drop_broken_leak_check "$directory/$1"
 while [ $# -gt 0 ]; do
     target=$1
     shift

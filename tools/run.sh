@@ -26,6 +26,8 @@
 
 # shellcheck source=tests/harness/shell/load.sh
 . "$(dirname "$0")/../tests/harness/shell/load.sh"
+# shellcheck source=tests/harness/shell/leaks.sh
+. "$(dirname "$0")/../tests/harness/shell/leaks.sh"
 
 title=
 if [ "$1" = -s ]; then
@@ -130,6 +132,8 @@ report() {
         echo "$name" >>"$work/failed"
         [ -z "$title" ] || echo "$title: $name: $failed failed$why"
         without_passes "$log" | sed 's/^/    /'
+        ! leak_check_has_failed <"$log" ||
+            echo '    the check for leaks needs ptrace; to skip it, set LSAN_OPTIONS=detect_leaks=0'
         echo "    the whole log: $log"
         echo "    the load of the machine: $(load) on $processors processors"
         echo "    to repeat it alone: $(settings)$program"
