@@ -84,14 +84,14 @@ UNNAMED = $(addprefix build/$(1)/,$(if $(2),,$(EXAMPLES)) sentinels nodes)
 # What the scripts in tests/cli need, and what those of test-rest need besides. The last three
 # lines are for the samples in the docs.
 NEEDS_cli := promtool=prometheus tmux=tmux python3=python3 zsh=zsh fish=fish \
-    systemd-analyze=systemd $(NEEDS_certificates)
+    systemd-analyze=systemd $(NEEDS_certificates) $(NEEDS_redis_cli)
 NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(NEEDS_linters) \
     $(NEEDS_windows_headers) clang-format=clang-format patch=patch \
     ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base $(NEEDS_python_tests) $(NEEDS_abi) luajit=luajit \
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
     lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
     glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev yaml.py=python3-yaml \
-    qt6/QtCore/qglobal.h=qt6-base-dev lintian=lintian
+    qt6/QtCore/qglobal.h=qt6-base-dev lintian=lintian redis-server=redis-server
 
 # make test. To take under two minutes, it leaves to test-rest the suites that need another copy of
 # the implementation, and those that compute for longest.

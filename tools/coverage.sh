@@ -23,7 +23,7 @@ exceptions=$(dirname "$0")/coverage.txt
 
 # A tool of LLVM has the version of the compiler in its name, or none.
 tool() {
-    major=$(clang -dumpversion | sed 's/\..*//')
+    major=$(${CLANG:-clang} -dumpversion | sed 's/\..*//')
     for found in "$1-$major" "$1"; do
         ! command -v "$found" || return 0
     done

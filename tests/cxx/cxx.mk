@@ -3,8 +3,8 @@
 CXX_VARIANTS := gcc-11-asan gcc-17-tsan gcc-20-asan clang-11-tsan clang-17-asan clang-20-tsan
 CXX_SUITES := $(CXX_VARIANTS:%=build/cxx/test_cxx-%)
 PIECE = $(word $(1),$(subst -, ,$*))
-AS_C = $(patsubst own,$(CC),$(call PIECE,1))
-AS_CXX = $(patsubst own,$(CXX),$(subst gcc,g++,$(subst clang,clang++,$(call PIECE,1)))) \
+AS_C = $(patsubst own,$(CC),$(subst clang,$(CLANG),$(call PIECE,1)))
+AS_CXX = $(patsubst own,$(CXX),$(subst clang,$(CLANGXX),$(subst gcc,g++,$(call PIECE,1)))) \
     -std=c++$(call PIECE,2)
 CXX_SUITE = $(Q)mkdir -p $(@D)/deps; echo '  CXX  $@'; $(AS_CXX) $(OUR_FLAGS) -Werror \
     -MF $(@D)/deps/$(@F).d $($(call PIECE,3)_FLAGS) -g1 $(HIREDIS_CFLAGS) -o $@ \
@@ -20,6 +20,6 @@ build/cxx/test_cxx-%: tests/cxx/test_cxx.cc $$(call OBJECTS,debug,support) \
     build/cxx/$$(call PIECE,1)-$$(call PIECE,3).o
 	$(CXX_SUITE) $(if $(filter clang-20-asan,$*),-fno-sanitize=function)
 
-$(call TARGET,test-cxx,$(CXX_SUITES) support $(NEEDS_compilers) $(NEEDS_clang_rt) $(NEEDS_redis))
+$(call TARGET,test-cxx,$(CXX_SUITES) support gcc=gcc g++=g++ $(NEEDS_clang_rt) $(NEEDS_redis))
 test-cxx:  ## test the C++ layer with gcc and clang, and sanitizers (CXX_VARIANTS)
 	@$(RUNNER) build/cxx/log $^

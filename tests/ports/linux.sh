@@ -110,7 +110,7 @@ shift
 [ $# -gt 0 ] || set -- tests/live/handles/test_live_process.c \
     tests/engine/acquire/test_engine_calls.c tests/unit/test_platform.c \
     tests/unit/test_transport.c tests/unit/test_keys.c tests/unit/test_options.c
-missing=$(sh tools/packages/deps.sh missing $needs redis-server=redis-server)
+missing=$(sh tools/packages/deps.sh missing $needs server=redis-server)
 [ -z "$missing" ] || fail "$system needs $missing: run make deps DEPS_FOR=matrix PORTS=$system"
 [ -d $sources ] && [ -f build/matrix/ready ] || sh tools/matrix.sh fetch build/matrix || exit
 

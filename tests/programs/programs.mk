@@ -6,7 +6,7 @@ PROGRAMS_TEST := build/programs/$(if $(HEADER),other/)$(SANITIZER)
 # clang 14 cannot compile an inline coroutine with -fsanitize=function.
 PROGRAMS_asan = $(asan_FLAGS) -g1 -fno-sanitize=function
 PROGRAMS_tsan = $(tsan_FLAGS) -g1
-PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; clang++ -std=c++20 $(1) $(OUR_FLAGS) \
+PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; $(CLANGXX) -std=c++20 $(1) $(OUR_FLAGS) \
     $(PROGRAMS_$(@F)) $(HIREDIS_CFLAGS) -o $@ $(filter %.cc %.o,$^) $(HIREDIS_LIBS) -lpthread \
     -Wl,--wrap=_ZN11__sanitizer23IsAccessibleMemoryRangeEmm -Wl,--wrap=getaddrinfo
 
@@ -20,7 +20,7 @@ OTHER_PROGRAMS := build/programs/other/asan build/programs/other/tsan
 $(OTHER_PROGRAMS): %: tests/programs/programs.cc %-library.o
 	$(call PROGRAMS_LINK,-iquote $(@D))
 $(OTHER_PROGRAMS:=-library.o): build/programs/other/%-library.o: build/programs/other/dlock.h
-	$(Q)clang -x c -DDLOCK_IMPLEMENTATION $(PROGRAMS_$*) $(HIREDIS_CFLAGS) -c -o $@ $<
+	$(Q)$(CLANG) -x c -DDLOCK_IMPLEMENTATION $(PROGRAMS_$*) $(HIREDIS_CFLAGS) -c -o $@ $<
 # The file may be older than the last one that was tested, so its time says nothing.
 build/programs/other/dlock.h: deps
 	@mkdir -p $(@D); cmp -s '$(HEADER)' $@ || cp '$(HEADER)' $@

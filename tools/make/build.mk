@@ -32,8 +32,8 @@ coverage_FLAGS := -O0 -g -fprofile-instr-generate -fcoverage-mapping -fprofile-u
 check-asan_FLAGS = $(asan_FLAGS) -g1
 check-fuzz_FLAGS = $(fuzz_FLAGS) -O0 -g1
 BY_CLANG := build/fuzz/% build/coverage/% build/check-asan/% build/check-fuzz/%
-$(BY_CLANG): override CC := clang
-$(BY_CLANG): override CXX := clang++
+$(BY_CLANG): override CC := $(CLANG)
+$(BY_CLANG): override CXX := $(CLANGXX)
 # lld links the runtime of the sanitizers in less than half the time.
 check-asan_LINKER = $(if $(shell command -v ld.lld),-fuse-ld=lld)
 check-fuzz_LINKER = $(check-asan_LINKER)

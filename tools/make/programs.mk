@@ -45,14 +45,21 @@ TLS_LIBS := $(call PKG_CONFIG_OR,--libs openssl,-lssl -lcrypto)
 export CC CXX HIREDIS_CFLAGS HIREDIS_LIBS TLS_LIBS
 $(call LIBRARY,openssl,openssl/ssl.h=libssl-dev,,$$(TLS_LIBS))
 
+# Fuzzing and coverage need clang. If CC names one, such as clang-15, they use it and its clang++.
+CLANG_NAME := $(filter clang clang-%,$(notdir $(CC)))
+export CLANG := $(if $(CLANG_NAME),$(CC),clang)
+CLANGXX := $(strip $(if $(findstring clang++,$(CXX)),$(CXX),$(if $(CLANG_NAME), \
+    $(patsubst %$(CLANG_NAME),%$(subst clang,clang++,$(CLANG_NAME)),$(CC)),clang++)))
+
 NEEDS_cc := $(firstword $(CC))=$(patsubst cc,gcc,$(notdir $(firstword $(CC)))) stdio.h=libc6-dev \
     hiredis/hiredis.h=libhiredis-dev
 NEEDS_cxx := $(firstword $(CXX))=$(if $(findstring clang,$(CXX)),clang,g++)
 NEEDS_compilers := gcc=gcc g++=g++ clang=clang
 # gcc brings its sanitizers along; clang does not.
-NEEDS_clang_rt := clang=clang clang_rt=libclang-rt-dev
-NEEDS_llvm_cov := $(NEEDS_clang_rt) llvm-cov=llvm
-NEEDS_redis := redis-server=redis-server
+NEEDS_clang_rt := chosen_clang=clang clang_rt=libclang-rt-dev
+NEEDS_llvm_cov := $(NEEDS_clang_rt) llvm-cov$(CLANG_NAME:clang%=%)=llvm$(CLANG_NAME:clang%=%)
+NEEDS_redis := server=redis-server
+NEEDS_redis_cli := redis-cli=redis-tools
 NEEDS_certificates := openssl=openssl
 NEEDS_neighbours := redis.py=python3-redis node=nodejs npm=npm
 NEEDS_build_systems := pkg-config=pkg-config cmake=cmake meson=meson

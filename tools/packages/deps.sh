@@ -6,10 +6,22 @@
 #     deps.sh install NEED...     installs them with apt-get, through sudo unless run by root
 #
 # A need is THING=PACKAGE. The thing is a header, a Python module (NAME.py), a PHP file (/PATH.php)
-# or extension (php:NAME), a command, or clang_rt: the libraries for clang's sanitizers, fuzzer and
-# coverage.
+# or extension (php:NAME), a command, or one of these:
+#
+#     chosen_clang   the compiler in $CLANG
+#     clang_rt       its libraries for sanitizers, fuzzing and coverage
+#     server         the program that server.sh runs; require and install also check its version
 #
 # On a Mac it installs nothing, and uses Homebrew's names for what the demo and the command need.
+
+clang=${CLANG:-clang}
+
+# A wrapper in DLOCK_TEST_SERVER may ignore the option, and start a server. A Mac has no timeout.
+server_version() {
+    set -- sh "${0%deps.sh}server.sh" --version
+    ! command -v timeout >/dev/null || set -- timeout 20 "$@"
+    "$@" 2>&1 </dev/null
+}
 
 is_installed() {
     case $1 in
@@ -19,7 +31,9 @@ is_installed() {
         printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$1" |
             ${CC:-cc} $HIREDIS_CFLAGS $CPPFLAGS $CFLAGS -E -
         ;;
-    clang_rt) echo 'int main(void) { return 0; }' | clang -fsanitize=address -x c -o /dev/null - ;;
+    chosen_clang) $clang --version ;;
+    clang_rt) echo 'int main(void) { return 0; }' | $clang -fsanitize=address -x c -o /dev/null - ;;
+    server) [ -n "$DLOCK_TEST_SERVER" ] || server_version || [ $? -ne 127 ] ;;
     *.py) /usr/bin/python3 -c "import ${1%.py}" ;;
     php:*) php --ri "${1#php:}" ;;
     *) command -v "$1" ;;
@@ -37,9 +51,18 @@ local_names() {
     fi
 }
 
+# package_for NEED: the packages of a compiler such as clang-15 have its version in their names.
+package_for() {
+    case $1:$clang in
+    chosen_clang=*clang-[0-9][0-9]) echo "clang-${clang##*-}" ;;
+    clang_rt=*clang-[0-9][0-9]) echo "libclang-rt-${clang##*-}-dev" ;;
+    *) echo "${1#*=}" ;;
+    esac
+}
+
 missing() {
     for need; do
-        is_installed "${need%=*}" || echo "${need#*=}"
+        is_installed "${need%=*}" || package_for "$need"
     done | local_names | sort -u | paste -s -d ' ' -
 }
 
@@ -59,6 +82,16 @@ apt_get() {
     $root env DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=300 "$@"
 }
 
+# On Ubuntu 22.04, clang brings its libraries along, and they have no package of this name.
+without_bundled_runtime() {
+    for package in $1; do
+        case "$package: $1" in
+        libclang-rt-*' clang'*) apt-cache show "$package" 2>/dev/null | grep -q . || continue ;;
+        esac
+        echo "$package"
+    done
+}
+
 install() {
     root=
     [ "$(id -u)" -eq 0 ] || root=sudo
@@ -70,9 +103,11 @@ install() {
     [ -n "$packages" ] || return 0
     echo "installing: $packages"
     mkdir -p build
-    # shellcheck disable=SC2086 # words
-    { apt_get update && apt_get install -y --no-install-recommends $packages; } \
-        >build/apt.log 2>&1 </dev/null || { cat build/apt.log && return 1; }
+    # One dead source fails the update, but the other sources may have the packages.
+    apt_get update >build/apt.log 2>&1 </dev/null
+    # shellcheck disable=SC2046 # words
+    apt_get install -y --no-install-recommends $(without_bundled_runtime "$packages") \
+        >>build/apt.log 2>&1 </dev/null || { cat build/apt.log && return 1; }
 
     # Debian's package starts a server for the whole machine, now and at every boot. The tests start
     # their own, so a server that came with this installation is stopped and disabled.
@@ -85,7 +120,28 @@ install() {
     return 0
 }
 
+refuse_old_server() {
+    cat <<END
+Redis $1 is too old: dlock needs Redis 6.2 or later, or Valkey.
+Install a newer server, and name it in DLOCK_TEST_SERVER. For example, with micromamba:
+    micromamba create -y -p ~/redis -c conda-forge redis-server
+    export DLOCK_TEST_SERVER=~/redis/bin/redis-server
+END
+    return 1
+}
+
+# A version in an unknown format passes, because compatible servers have their own numbers.
+check_server() {
+    case " $* " in *' server='*) ;; *) return 0 ;; esac
+    said=$(server_version)
+    case $? in 126 | 127) echo "cannot run the server $DLOCK_TEST_SERVER: $said" && return 1 ;; esac
+
+    version=$(echo "$said" | sed -n 's/^Redis server v=\([0-9.]*\).*/\1/p')
+    case $version in [1-5].* | 6.[01].*) refuse_old_server "$version" ;; esac
+}
+
 case $1 in
-missing | require | install) "$@" ;;
+missing) "$@" ;;
+require | install) "$@" && check_server "$@" >&2 ;;
 *) echo "deps.sh: expected missing, require or install, not '$1'" >&2 && exit 2 ;;
 esac
