@@ -54,7 +54,7 @@ run 60 "$mutex" --seconds soon --json "$work/json"
 check 'a mistake ahead of the path of a report' grep -q 'takes a number' "$work/json"
 
 # A limit on the size of files has the effect of a full folder. The run must end by itself.
-echo "trap '' XFSZ; ulimit -f 32; DLOCK_TEST_SERVER='${DLOCK_TEST_SERVER-}'
+echo "trap '' XFSZ; ulimit -f 2; DLOCK_TEST_SERVER='${DLOCK_TEST_SERVER-}'
     exec sh '$server_script' \"\$@\"" >"$work/cramped"
 run 60 env DLOCK_TEST_SERVER="sh $work/cramped" "$mutex" --seconds 3600 --processes 2 --faults none
 check 'a server that cannot save: the run proves too little' \
