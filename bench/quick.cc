@@ -68,6 +68,7 @@ enum {
     SERVER_INSTRUCTIONS,
     SERVER_INSTRUCTIONS_CONTENDED,
     SERVER_INSTRUCTIONS_EXTEND,
+    SERVER_INSTRUCTIONS_SPENT,
     SERVER_INSTRUCTIONS_MINUTE,
     SERVER_TIME,
     SERVER_TIME_CONTENDED,
@@ -104,6 +105,7 @@ figure figures[FIGURES] = {
     {"server_instructions", 0, NAN, "", "", ""},
     {"server_instructions_contended", 0, NAN, "", "", ""},
     {"server_instructions_extend", 0, NAN, "", "", ""},
+    {"server_instructions_spent", 0, NAN, "", "", ""},
     {"server_instructions_minute", 2, NAN, "", "", ""},
     {"server_time", 2, NAN, "", "", ""},
     {"server_time_contended", 2, NAN, "", "", ""},
@@ -206,10 +208,10 @@ int print_figures(const char *path)
 /* ---------------------------------------------------------------------------- nobody else there */
 
 /* Each lengthens the lease, however quickly one follows the other. */
-bool run_extends(dlock_factory *factory, int count)
+bool run_extends(dlock_factory *factory, const char *key, int count)
 {
     dlock_lock lock = DLOCK_INIT;
-    bool good = dlock_acquire(factory, &lock, "orders:46", nullptr);
+    bool good = dlock_acquire(factory, &lock, key, nullptr);
     for (int i = 1; i <= count && good; i++) {
         good = dlock_extend(&lock, DLOCK_DEFAULT_EXPIRY_MS + 1000 * i);
     }
@@ -395,7 +397,7 @@ public:
             return false;
         }
         if (way == EXTENDED) {
-            return run_extends(extender_.get(), count);
+            return run_extends(extender_.get(), "orders:46", count);
         }
         if (way != FLOOR) {
             return way == ALONE ? run_pairs(factory_, "orders:42", nullptr, count)
@@ -424,8 +426,7 @@ private:
     redisContext *context_;
     bench::floor_lock floor_;
     dlock_factory *factory_;
-    /* An extend costs more once the budget of fences is spent. The budget of factory_ refills by
-     * the clock, so the count would depend on the machine's speed. This one is never spent. */
+    /* An extend costs more once the budget of fences is spent. This factory never spends it. */
     owned_factory extender_;
     circle circle_;
 };
@@ -625,6 +626,9 @@ bool count_server(const bench::server &beside)
         return run_pairs(all.factory(), "orders:42", &minute, pairs);
     };
     note(SERVER_INSTRUCTIONS_MINUTE, count(minutes) / alone);
+    /* Those pairs have just spent the budget of fences, which needs a minute to refill by one. */
+    note(SERVER_INSTRUCTIONS_SPENT,
+         count([&](int extends) { return run_extends(all.factory(), "orders:spent", extends); }));
     sharers others(server.url().c_str(), SHARERS);
     figure = SHARED_INSTRUCTIONS;
     for (const batch &run : others.batches()) {

@@ -49,6 +49,12 @@ inline void become(void *command, size_t /*number*/)
     _exit(127);
 }
 
+/* dlock reads a connection that was quiet for 10 ms before it writes, so load adds such calls. */
+inline bool is_empty_read(const std::string &line)
+{
+    return line.rfind("recv", 0) == 0 && line.find(" = -1 EAGAIN") != std::string::npos;
+}
+
 inline series calls_between_sleeps(const std::string &path)
 {
     std::ifstream trace(path);
@@ -56,7 +62,7 @@ inline series calls_between_sleeps(const std::string &path)
     int calls = 0;
     for (std::string line; std::getline(trace, line);) {
         if (line.find("nanosleep(") == std::string::npos) {
-            calls++;
+            calls += is_empty_read(line) ? 0 : 1;
         } else {
             counts.push_back(calls);
             calls = 0;
