@@ -7,7 +7,8 @@
 # A suite is one argument: a program or a script, followed by its own arguments. It reports as
 # cmocka does, or in a line "N passed, N failed". A suite fails if it exits with an error, reports
 # nothing, or skips a test. A suite "NAME: command" has that name, and if it reports nothing, its
-# exit status counts as one test.
+# exit status counts as one test. For a test that cannot run here, a suite prints
+# "left out: TEST: reason". These lines are shown and counted, and that test may be skipped.
 #
 # A step is an option and 'NAME VARIABLE=value...'. The suites after it get these variables, and
 # their logs are in directory/NAME. A table at the end shows the times of each step.
@@ -47,6 +48,7 @@ done
 work=$(mktemp -d) || exit 1
 : >"$work/counts" # for each suite: passed, failed, step, start, end, processor seconds
 : >"$work/steps"
+: >"$work/left-out"
 erase= # in a terminal: what removes the progress line
 [ ! -t 1 ] || [ "$TERM" = dumb ] || erase=$(printf '\r\033[K')
 running= # whom this shell waits for: its workers, or a worker's program
@@ -69,6 +71,8 @@ count() {
     awk '/^\[==========\] (.*: )?Running [0-9]+ test\(s\)/ {
              sub(/ test\(s\).*/, ""); failed += $NF }
          /\[       OK \]/ { passed++; failed-- }
+         /^left out: / { excused = $3 }
+         /\[  SKIPPED \]/ && $NF ":" == excused { failed--; excused = "" }
          /^[0-9]+ passed, [0-9]+ failed$/ { passed += $1; failed += $3 }
          END { print passed + 0, failed < 0 ? 1 : failed + 0 }' "$1"
 }
@@ -126,6 +130,7 @@ report() {
     echo "$3 $failed ${step:--} $began $((began + $2)) $used" >>"$work/counts"
     [ -n "$title" ] || printf "%-$((${#step} ? 36 : 23))s %s passed, %s failed, %s s%s\n" \
         "$name" "$3" "$failed" "$2" "${step:+, processor $used s}$why"
+    grep -aE '^([^ :][^:]*: )?left out: [^:]*: ' "$log" | tee -a "$work/left-out"
     if [ "$failed" -ne 0 ]; then
         echo "$name" >>"$work/failed"
         [ -z "$title" ] || echo "$title: $name: $failed failed$why"
@@ -222,6 +227,7 @@ counted=$(awk '{ passed += $1; failed += $2 }
 # shellcheck disable=SC2086 # three words
 set -- "$total" $counted
 [ "$4" -eq "$1" ] || set -- "$1" "$2" $(($3 + $1 - $4))
+[ ! -s "$work/left-out" ] || echo "${title:+$title: }$(grep -c . "$work/left-out") left out"
 [ -n "$title" ] || [ ! -f "$work/failed" ] ||
     echo "failed: $(paste -s -d ' ' "$work/failed"); the logs are in $directory"
 echo "${title:+$title: }$2 passed, $3 failed"

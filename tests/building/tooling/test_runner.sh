@@ -13,6 +13,12 @@ counted() {
     check "$1: status" is "$status" "$(case $2 in *' 0 failed') echo 0 ;; *) echo 1 ;; esac)"
 }
 
+counted 'tests that are left out' '1 passed, 0 failed' 0 'left out: one: it needs Redis 7
+armhf: left out: other: qemu cannot run it
+1 passed, 0 failed'
+check 'tests that are left out: are named' says 'left out: one: it needs Redis 7'
+check 'tests that are left out: are counted' grep -qx '2 left out' "$out"
+
 # cmocka 1.1.7 names the group of tests before "Running", 1.1.5 does not.
 for group in '' 'tests: ' '3 more tests: '; do
     head="[==========] ${group}Running 2 test(s)."
@@ -35,6 +41,14 @@ $first
 [  SKIPPED ] other
 $tail
 [  PASSED  ] 1 test(s)."
+    for excuse in other:0 another:1; do
+        counted "cmocka, '$group', ${excuse%:*} left out" "1 passed, ${excuse#*:} failed" 0 "$head
+$first
+left out: ${excuse%:*}: needs Redis 7
+[  SKIPPED ] other
+$tail
+[  SKIPPED ] other"
+    done
     counted "cmocka, '$group', ended in the middle" '1 passed, 2 failed' 139 "$head
 $first"
 done
