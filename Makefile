@@ -29,8 +29,8 @@ GROUPS := Start Stress_and_fuzz Test Measure Change_dlock Package
 Start := demo test install stress fuzz
 Stress_and_fuzz := stress-any stress-network stress-fleet stress-peers stress-power \
     install-stress sim fuzz-replay fuzz-coverage fuzz-power fuzz-draw
-Test := check test-all test-rest test-cxx test-programs test-python test-windows asan tsan \
-    matrix mutants coverage
+Test := check test-all test-rest test-cxx test-programs test-python test-releases test-windows \
+    asan tsan matrix mutants coverage
 Measure := bench bench-quick bench-peers
 Change_dlock := header abi lint format deps clean help
 Package := library install-library python dist deb uninstall

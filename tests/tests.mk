@@ -89,7 +89,7 @@ NEEDS_rest := $(NEEDS_cli) $(NEEDS_compilers) $(NEEDS_cxx) $(NEEDS_clang_rt) $(N
     $(NEEDS_windows_headers) clang-format=clang-format patch=patch \
     ip=iproute2 /usr/sbin/dnsmasq=dnsmasq-base $(NEEDS_python_tests) $(NEEDS_abi) luajit=luajit \
     $(NEEDS_build_systems) git=git dpkg-shlibdeps=dpkg-dev musl-gcc=musl-tools luac5.1=lua5.1 \
-    lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
+    libuv libevent lua54 cmark-gfm=cmark-gfm sqlite3=sqlite3 ev.h=libev-dev asio.hpp=libasio-dev \
     glib-2.0/glib.h=libglib2.0-dev systemd/sd-event.h=libsystemd-dev yaml.py=python3-yaml \
     qt6/QtCore/qglobal.h=qt6-base-dev lintian=lintian
 
@@ -111,7 +111,8 @@ REST_COMPUTING := $(filter-out $(CORE_SCRIPTS) $(SAMPLES),$(wildcard tests/build
 REST_SANITIZED := $(call CLI,debug,$(SELF_BUILT)) \
     $(addprefix build/debug/,$(filter-out $(CORE_TESTS) $(SEEDED), \
     $(call TESTS_IN,live engine unit)))
-REST_WAITING := $(PYTHON_SUITES) \
+RELEASES_SUITE := tests/releases/test_releases.sh
+REST_WAITING := $(PYTHON_SUITES) $(RELEASES_SUITE) \
     $(SAMPLES) $(call WHOLE,debug) $(patsubst %,'% build/debug/dlock',$(SELF_BUILT)) \
     'tests/stress/test_any.sh build/debug/any build/debug/any-dlock' \
     'tests/stress/test_any_classics.sh build/debug/any' \
@@ -169,6 +170,10 @@ test-all:  ## run all tests
 $(call TARGET,test-rest,$(call BUILT_FOR,$(REST)) $(call UNNAMED,debug) $(NEEDS_rest))
 test-rest:  ## run what test-all adds to test
 	@$(RUNNER) build/debug/log $(REST)
+
+$(call TARGET,test-releases,$(NEEDS_python_tests) $(NEEDS_cxx) libuv libevent)
+test-releases: deps header-is-fresh  ## test compatibility with all released versions (RELEASES)
+	@$(RUNNER) build/debug/log $(RELEASES_SUITE)
 
 SANITIZER_OPTIONS := ASAN_OPTIONS=detect_stack_use_after_return=1 UBSAN_OPTIONS=print_stacktrace=1
 $(call TARGET,asan,$(call BUILT_FOR,$(SANITIZED)) $(call UNNAMED,asan,$(QUICK)) $(NEEDS_cli))

@@ -11,6 +11,7 @@ dlock=$(realpath "${1:?usage: sh tests/cli/acquire/test_command_nested.sh PROGRA
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/command/command.sh
 . tests/harness/command/nesting.sh
+. tests/harness/shell/releases.sh
 export socket show
 key=k
 
@@ -178,11 +179,11 @@ fi
 
 released=$work/released
 builds() {
-    mkdir "$released" && git archive 2e72b4b cli dlock.h | tar -x -C "$released" &&
+    unpack_release 0.5.0 "$released" cli dlock.h &&
         ${CC:-cc} -w ${HIREDIS_CFLAGS:-} -I"$released" -o "$released/dlock" "$released"/cli/*.c \
             ${HIREDIS_LIBS:--lhiredis} -lssl -lcrypto -lpthread >"$out" 2>&1
 }
-if git cat-file -e 2e72b4b 2>/dev/null; then
+if has_history_for 'the command of 0.5.0'; then
     check '0.5.0: builds' builds
     for options in -x -s '--holders 2'; do
         run 60 "$released/dlock" $options k env DLOCK_REDIS_KEY=k DLOCK_IF_HELD=1 "$show" \
@@ -198,8 +199,6 @@ if git cat-file -e 2e72b4b 2>/dev/null; then
     as_leftover --reenter -n
     check '0.5.0: its finished job is not reentered' is "$status" 1
     redis del k >/dev/null
-else
-    echo '# skipped: 0.5.0, because this copy lacks the git history'
 fi
 
 # ----------------------------------------------------------------------------- rights and outages

@@ -11,6 +11,7 @@ dlock=$(realpath "${1:?usage: sh tests/cli/tools/test_command_list_released.sh P
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/command/command.sh
 . tests/harness/command/listing.sh
+. tests/harness/shell/releases.sh
 
 cat >"$work/old.c" <<'END'
 #define DLOCK_IMPLEMENTATION
@@ -26,6 +27,7 @@ int main(int argc, char **argv)
 }
 END
 builds() {
+    unpack_release "$release" "$work" dlock.h || return
     # shellcheck disable=SC2086 # flags are words
     ${CC:-cc} ${HIREDIS_CFLAGS:-} -o "$work/old" "$work/old.c" ${HIREDIS_LIBS:--lhiredis} \
         -lpthread >"$out" 2>&1
@@ -35,12 +37,9 @@ old_client() {
     children="$children $!"
 }
 
-for release in 0.1.0:0a8fed3 0.4.0:35fe40a; do
-    key=v${release%:*}
-    if ! git show "${release#*:}:dlock.h" >"$work/dlock.h" 2>/dev/null; then
-        echo "# skipped: $key, because this copy lacks the git history"
-        continue
-    fi
+for release in 0.1.0 0.4.0; do
+    key=v$release
+    has_history_for "clients of $release" || continue
     check "$key: builds" builds
     watch_lines "$key"
     reports ': free$'

@@ -1,0 +1,90 @@
+"""Uses what the released packages add to uses_module.py. The argument is the server's URL.
+
+This stands for users' programs: add to it, but if it fails, change the package.
+"""
+import asyncio
+import pickle
+import sys
+import threading
+import unittest
+
+import dlock
+
+raises = unittest.TestCase().assertRaises
+url = sys.argv[1]
+locks = dlock.Locks(url, password_file=None)
+mutex = locks.lock("billing", lease=60)
+
+
+def use_holders():
+    with locks.acquire("gpus", holders=2, label="training") as first:
+        with locks.acquire("gpus", holders=2) as second:
+            assert {first.seat, second.seat} == {0, 1} and locks.locked("gpus")
+    with locks.acquire("catalog", holders=dlock.SHARED, wait=False) as reader:
+        assert reader.seat is None
+
+
+def use_mutex():
+    assert mutex(lambda: mutex.locked())() and not mutex.locked()
+    assert not mutex.held and mutex.fence == 0
+    with mutex:
+        assert mutex.held and mutex.fence > 0
+    with pickle.loads(pickle.dumps(mutex)) as lock:
+        assert lock.held and lock.fence > 0
+
+
+def use_threads():
+    assert mutex.acquire(timeout=60) and not mutex.acquire(blocking=False)
+    raises(RuntimeError, mutex.acquire)
+    thread = threading.Thread(target=mutex.release)
+    thread.start()
+    thread.join()
+    assert not mutex.locked(), "another thread may release a Mutex"
+    raises(RuntimeError, mutex.release)
+
+    condition = threading.Condition(mutex)
+    with condition:
+        assert not condition.wait(0.01)
+
+
+def use_keep():
+    with locks.acquire("long", keep=600, max_hold=600, on_lost=lambda lock: None):
+        pass
+    assert locks.locked("long")
+    raises(dlock.Busy, locks.acquire, "long")
+
+    with locks.acquire("short", keep=0.3, lease=600):
+        pass
+    locks.acquire("short", wait=60).release()
+
+
+def use_settings():
+    raises(ValueError, dlock.Locks, "nonsense://")
+    raises(TypeError, locks.acquire, 7)
+    with dlock.Locks(url, no_scripts=True, tls_insecure=False) as plain:
+        with plain.acquire("plain") as lock:
+            assert lock.fence == 0
+
+
+async def use_asyncio():
+    @mutex
+    async def decorated():
+        return await locks.locked_async("billing")
+
+    assert await decorated()
+    async with mutex as lock:
+        assert lock.held
+    async with locks.acquire("alone") as lock:
+        assert lock.held
+    lock = await asyncio.wait_for(locks.acquire_async("order", wait=60), 60)
+    await lock.release_async()
+    assert not await locks.locked_async("order")
+
+
+use_holders()
+use_mutex()
+use_threads()
+use_keep()
+use_settings()
+asyncio.run(use_asyncio())
+locks.close()
