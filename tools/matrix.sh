@@ -10,6 +10,7 @@
 #     PARSING     suites that run with Debian 13's hiredis
 #     SERVED      suites that run with its Redis and its Valkey
 #     NEWEST      suites that run with conda-forge's Redis (has DELEX) and Valkey (has DELIFEQ)
+#     OLDEST      suites that run with its Redis 6.2, the oldest server that dlock supports
 #     PORTABLE    suites whose model server has Lua 5.4
 #
 # Debian's packages come from the same mirrors as the machine's own: a second list of sources
@@ -144,10 +145,10 @@ with_server() {
     unset DLOCK_TEST_SERVER
 }
 
-# with_newest PROGRAM VERSION: a server that cannot be fetched counts as a failure.
-with_newest() {
+# with_conda PROGRAM VERSION SUITES: a server that cannot be fetched counts as a failure.
+with_conda() {
     if server=$(sh tools/packages/conda.sh "$1" "$2"); then
-        with_server "$server" "$NEWEST"
+        with_server "$server" "$3"
     else
         report "$1 $2 is missing: 0 passed, 1 failed"
     fi
@@ -168,8 +169,9 @@ run() {
         case $part in
         hiredis) with_new_hiredis ;;
         redis | valkey) with_server "$here/$part-server" "$SERVED" ;;
-        newest-redis) with_newest redis-server 8.8.0 ;;
-        newest-valkey) with_newest valkey-server 9.1.0 ;;
+        oldest-redis) with_conda redis-server 6.2.6 "$OLDEST" ;;
+        newest-redis) with_conda redis-server 8.8.0 "$NEWEST" ;;
+        newest-valkey) with_conda valkey-server 9.1.0 "$NEWEST" ;;
         kvrocks | twemproxy | haproxy)
             report "$(sh tools/run.sh -s "$part" "$logs" \
                 "tests/cli/connection/services.sh build/debug/dlock $part")"

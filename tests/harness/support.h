@@ -18,6 +18,7 @@
 #include "tests/harness/live/server.h"
 #include "tests/harness/side_by_side.h"
 #include "tests/harness/timing.h"
+#include "tests/harness/live/versions.h"
 #include "tests/harness/live/waiters.h"
 
 #endif /* SUPPORT_H */

@@ -11,6 +11,9 @@ SERVED := test_live_acquire test_live_scripts test_live_server test_live_queue t
 QUICK_NEWEST := test_live_scripts test_live_features test_live_server test_live_listing \
     test_command_scriptless test_command_urls
 NEWEST := $(QUICK_NEWEST) $(if $(QUICK),,$(filter-out $(QUICK_NEWEST),$(call TESTS_IN,live)))
+# Those that run on Redis 6.2. They are among those of the newest servers, which builds them.
+QUICK_OLDEST := test_live_features
+OLDEST := $(if $(QUICK),$(QUICK_OLDEST),$(call TESTS_IN,live))
 # Those that run the scripts in Lua 5.4, with each form of scores. The simulator does, too.
 PORTABLE := $(addprefix test_engine_,features order queue grant quorum_healing)
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
@@ -42,11 +45,11 @@ $(patsubst %.c,build/hiredis/%.o,$(filter %.c,$(SOURCES))): | build/matrix/ready
 
 # The parts of matrix.sh besides PORTS: those that mostly wait for servers, and those that compute.
 MATRIX_WAITING := kqueue redis valkey hiredis newest-redis newest-valkey kvrocks twemproxy haproxy \
-    alternatives
+    alternatives oldest-redis
 MATRIX_COMPUTING := lua54 two_hiredis macos freebsd openssl python
-# $(call MATRIX_LISTS,suites for the other hiredis,suites for the newest servers) and
-# $(call MATRIX_USES,the same,the same,systems)
-MATRIX_LISTS = PARSING='$(1)' SERVED='$(SERVED)' NEWEST='$(2)' PORTABLE='$(PORTABLE)'
+# $(call MATRIX_LISTS,suites for the other hiredis,suites for the newest servers,for the oldest) and
+# $(call MATRIX_USES,suites for the other hiredis,suites for the newest servers,systems)
+MATRIX_LISTS = PARSING='$(1)' SERVED='$(SERVED)' NEWEST='$(2)' OLDEST='$(3)' PORTABLE='$(PORTABLE)'
 MATRIX_USES = $(addprefix build/debug/,$(SERVED) $(2) dlock) $(1:%=build/hiredis/%) \
     $(addprefix build/lua54/,$(PORTABLE) sim) lua54 libuv libevent $(NEEDS_certificates) \
     $(NEEDS_build_systems) $(NEEDS_python) \
@@ -55,5 +58,5 @@ MATRIX_USES = $(addprefix build/debug/,$(SERVED) $(2) dlock) $(1:%=build/hiredis
 
 $(call TARGET,matrix,$(call MATRIX_USES,$(PARSING),$(NEWEST),$(PORTS)))
 matrix:  ## test other versions and systems (PORTS)
-	@DLOCK_SEEDS=1000 $(call MATRIX_LISTS,$(PARSING),$(NEWEST)) \
+	@DLOCK_SEEDS=1000 $(call MATRIX_LISTS,$(PARSING),$(NEWEST),$(OLDEST)) \
 	    sh tools/matrix.sh run build/matrix $(MATRIX_WAITING) $(PORTS) $(MATRIX_COMPUTING)

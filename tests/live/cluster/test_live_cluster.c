@@ -125,6 +125,7 @@ TEST(tls_and_the_password_go_to_every_node, CLUSTERED)
 
 TEST(nodes_may_hide_their_endpoints_and_their_map, CLUSTERED)
 {
+    NEEDS_REDIS("7.0", "which has cluster-preferred-endpoint-type");
     begin((struct nodes_plan){.settings = "cluster-preferred-endpoint-type unknown-endpoint"});
     use_keys(factory);
     for (int i = 0; i < nodes.count; i++) {
@@ -173,7 +174,9 @@ TEST(a_sharers_extend_waits_until_the_slot_has_moved, CLUSTERED)
     assert_done(nodes_move_begin(&nodes, &away));
     assert_int_equal(nodes_move_key(&nodes, &away, "k"), 1);
     assert_true(dlock_extend_start(&lock, 0, tell, &told));
-    while (strstr(reply_of(HOME, "INFO errorstats"), "TRYAGAIN") == NULL) {
+    /* Redis 6.2 first redirects to the target, which then gives this error. */
+    while (strstr(reply_of(HOME, "INFO errorstats"), "TRYAGAIN") == NULL &&
+           strstr(reply_of(TARGET, "INFO errorstats"), "TRYAGAIN") == NULL) {
         loop_for(factory, 10);
         assert_int_equal(told.count, 0);
     }

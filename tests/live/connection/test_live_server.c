@@ -453,6 +453,14 @@ static const struct trouble troubles[] = {
     {"a replica", "REPLICAOF 127.0.0.1 %d", "REPLICAOF NO ONE", false, false, 1000},
 };
 
+static bool can_cause(const struct trouble *trouble, const char *test)
+{
+    char part[128];
+    (void)snprintf(part, sizeof part, "%s, with %s", test, trouble->name);
+    return strstr(trouble->set, "min-replicas-to-write") == NULL ||
+           has_redis_for(part, "6.2.7", "whose scripts obey min-replicas-to-write");
+}
+
 /* Every way to ask: one attempt, several, plain; none is BUSY, none gets through, none stays. */
 TEST(a_server_that_says_later_is_unreachable_within_the_bounds, LIVE)
 {
@@ -469,6 +477,9 @@ TEST(a_server_that_says_later_is_unreachable_within_the_bounds, LIVE)
     struct live *live = live_of(state);
     warm_up(live);
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
+        if (!can_cause(&troubles[i], __func__)) {
+            continue;
+        }
         for (size_t k = 0; k < sizeof ways / sizeof *ways; k++) {
             dlock_lock lock = DLOCK_INIT;
             server_do(&live->server, troubles[i].set, closed_port());
@@ -490,6 +501,9 @@ TEST(a_waiter_is_in_when_the_server_stops_saying_later, LIVE)
     dlock_options waits = {.wait_ms = 20000};
     warm_up(live);
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
+        if (!can_cause(&troubles[i], __func__)) {
+            continue;
+        }
         dlock_lock lock = DLOCK_INIT;
         struct later later;
         server_do(&live->server, troubles[i].set, closed_port());
@@ -510,6 +524,9 @@ TEST(a_held_lock_under_a_server_that_says_later, LIVE)
     struct live *live = live_of(state);
     warm_up(live);
     for (size_t i = 0; i < sizeof troubles / sizeof *troubles; i++) {
+        if (!can_cause(&troubles[i], __func__)) {
+            continue;
+        }
         dlock_lock lock = DLOCK_INIT;
         assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
         server_do(&live->server, troubles[i].set, closed_port());
@@ -541,8 +558,9 @@ TEST(a_held_lock_under_a_server_that_says_later, LIVE)
 }
 
 /* A release that failed is a debt: a call on another key pays it, and so does close. */
-TEST(a_failed_release_is_paid_by_later_calls_or_by_close, LIVE)
+TEST(a_failed_release_is_paid_by_later_calls_or_by_close, LIVE_CLOSED)
 {
+    NEEDS_REDIS("6.2.7", "whose scripts obey min-replicas-to-write");
     struct live *live = live_of(state);
     for (int by_close = 0; by_close < 2; by_close++) {
         dlock_lock lock = DLOCK_INIT;
@@ -658,8 +676,9 @@ TEST(a_server_busy_with_a_script_is_unreachable_until_it_is_killed, LIVE)
     live_end(live);
 }
 
-TEST(a_server_that_loads_its_data_is_unreachable_until_it_has, LIVE)
+TEST(a_server_that_loads_its_data_is_unreachable_until_it_has, LIVE_CLOSED)
 {
+    NEEDS_REDIS("7.0", "which can be set to reply while it loads a small file");
     static const char *const slowly[] = {"--key-load-delay", "400",
                                          "--loading-process-events-interval-bytes", "1024", NULL};
     struct live *live = live_of(state);

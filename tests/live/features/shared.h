@@ -186,7 +186,8 @@ TEST(several_keys_are_renewed_in_the_background, LIVE_PATIENT)
 /* -------------------------------------------------------------------------- servers with limits */
 
 #define RIGHTS_TO_LOCK \
-    "ACL SETUSER locker on >secret ~* &dlock:* +eval +evalsha +get +getrange +set +del +exists " \
+    "ACL SETUSER locker resetchannels on >secret ~* &dlock:* " \
+    "+eval +evalsha +get +getrange +set +del +exists " \
     "+pexpire +pttl +time +zadd +zincrby +zrem +zcard +zrange +zrank +zscore +zpopmin +publish " \
     "+subscribe +pubsub|numsub +ping +client|setname "
 #define RIGHTS_TO_SHARE "+zcount +zmscore +zrangebyscore +zremrangebyscore +pexpireat +hset +hget"

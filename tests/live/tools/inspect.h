@@ -101,6 +101,11 @@ TEST(a_label_names_the_holder_and_nobody_else, LIVE)
     live_end(live);
 }
 
+static int64_t changes_on(struct server *server)
+{
+    return server_info(server, "persistence", "rdb_changes_since_last_save");
+}
+
 TEST(inspect_is_one_command_and_changes_nothing, LIVE)
 {
     struct live *live = live_of(state);
@@ -110,7 +115,7 @@ TEST(inspect_is_one_command_and_changes_nothing, LIVE)
     assert_yes(dlock_acquire(live->factory, &held, "k", &once), &held);
     assert_true(dlock_inspect(live->factory, "k", 0, &info, &error));
     (void)dlock_inspect(live->factory, "free", 0, &info, &error);
-    int64_t dirty = server_info(&live->server, "persistence", "rdb_changes_since_last_save");
+    int64_t dirty = changes_on(&live->server);
     for (int i = 0; i < 10; i++) {
         int64_t scripts = server_scripts(&live->server);
         int64_t pings = server_calls(&live->server, "ping");
@@ -119,10 +124,12 @@ TEST(inspect_is_one_command_and_changes_nothing, LIVE)
         assert_int_equal(server_scripts(&live->server), scripts + 2);
         assert_int_equal(server_calls(&live->server, "ping"), pings);
     }
-    server_do(&live->server, "SCRIPT FLUSH");
+    assert_int_equal(changes_on(&live->server), dirty);
+
+    server_do(&live->server, "SCRIPT FLUSH");   /* Redis 6.2 counts this as a change */
+    dirty = changes_on(&live->server);
     assert_true(dlock_inspect(live->factory, "k", 0, &info, &error));
-    assert_int_equal(server_info(&live->server, "persistence", "rdb_changes_since_last_save"),
-                     dirty);
+    assert_int_equal(changes_on(&live->server), dirty);
     assert_held(&live->server, &held, "k");
     live_end(live);
 }

@@ -291,11 +291,15 @@ static void ask_all(const char *command)
     }
 }
 
+/* Otherwise a listing avoids its optional commands, and must try each key: see docs/servers.md. */
+#define ASKS_FOR_RIGHTS "whose scripts can ask for their rights"
+
 /* The rights of docs/operations.md, for the keys "orders:*". */
 static void become_documented_user(void)
 {
     char url[NODES_URL_MAX];
-    ask_all("ACL SETUSER locker on >secret ~orders:* ~{orders:* &dlock:* +eval +evalsha +get "
+    ask_all("ACL SETUSER locker resetchannels on >secret ~orders:* ~{orders:* &dlock:* "
+            "+eval +evalsha +get "
             "+getrange +set +del +exists +pexpire +pttl +time +zadd +zincrby +zrem +zcard +zrange "
             "+zrank +zscore +zpopmin +publish +subscribe +pubsub|numsub +ping +select "
             "+client|setname +scan +cluster|slots +asking");
@@ -307,6 +311,7 @@ static void become_documented_user(void)
 /* Under LFU, the first use of a key always raises its counter. */
 TEST(a_listing_does_not_count_as_a_use_of_data)
 {
+    NEEDS_REDIS("7.0", ASKS_FOR_RIGHTS);
     static const char *const writes[] = {"SET {d}long %0100d EX 999",
                                          "SET {d}number 100000%d EX 999", "SET {d}forever a%d",
                                          "HSET {d}hash a %d", "SET {d}short %036d EX 999"};
@@ -316,7 +321,8 @@ TEST(a_listing_does_not_count_as_a_use_of_data)
         begin(set_up);
         int node = set_up == CLUSTER ? nodes_master(&nodes, nodes_slot(&nodes, "d")) : 0;
         bool can_spare_all = nodes_ask(&nodes, node, NULL, 0, "CLIENT NO-TOUCH OFF");
-        ask_all("CONFIG SET maxmemory-policy allkeys-lfu lfu-decay-time 0");
+        ask_all("CONFIG SET maxmemory-policy allkeys-lfu");
+        ask_all("CONFIG SET lfu-decay-time 0");
         for (size_t i = 0; i < COUNT(writes); i++) {
             assert_done(nodes_ask(&nodes, node, NULL, 0, writes[i], 0));
         }
@@ -336,6 +342,7 @@ TEST(a_listing_does_not_count_as_a_use_of_data)
 
 TEST(a_listing_provokes_no_error)
 {
+    const bool can_limit = has_redis_for("no error for a limited user", "7.0", ASKS_FOR_RIGHTS);
     const dlock_options modes[] = {{.expiry_ms = AMPLE_MS, .no_fence = true},
                                    {.expiry_ms = AMPLE_MS, .holders = 2, .label = "seat"}};
     for (int set_up = 0; set_up < SET_UPS; set_up++) {
@@ -352,7 +359,7 @@ TEST(a_listing_provokes_no_error)
         ask_all("CONFIG RESETSTAT");
         assert_int_equal(list(NULL), 12);
         assert_int_equal(list("*a*"), 2);
-        if (set_up != QUORUM) {
+        if (set_up != QUORUM && can_limit) {
             become_documented_user();
             assert_int_equal(list(NULL), 12);
         }
@@ -452,7 +459,9 @@ TEST(a_listing_fails_while_a_slot_moves)
     assert_int_equal(list(NULL), 1);
     move.to = (move.from + 1) % master_count();
     assert_done(nodes_move_begin(&nodes, &move));
-    assert_is_moving(dlock_list(operator_, "none:*", keep, NULL, &error));
+    if (has_redis_for("a moving slot without listed keys", "7.0", ASKS_FOR_RIGHTS)) {
+        assert_is_moving(dlock_list(operator_, "none:*", keep, NULL, &error));
+    }
     assert_int_equal(nodes_move_key(&nodes, &move, "orders:00"), 1);
     become_documented_user();   /* who may not run CLUSTER NODES */
     assert_is_moving(dlock_list(operator_, NULL, keep, NULL, &error));

@@ -259,7 +259,8 @@ TEST(a_further_right_changes_no_listing, LIVE_PATIENT)
                                          "%W~*",
                                          "~cache:*"};
     struct live *live = live_of(state);
-    const size_t first = can_ask_for_rights(live) ? 0 : COUNT(rights) - 1;
+    const bool has_all = has_redis_for("a listing with partial rights", "7.0", "for its ACL rules");
+    const size_t first = has_all ? 0 : COUNT(rights) - 1;
     hold(live, "orders:1");
     hold(live, "billing:1");
     server_do(&live->server, "SET cache:page text EX 999");
