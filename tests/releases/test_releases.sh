@@ -43,7 +43,7 @@ new_scene() {
 joins() {
     "$work/$1" "$url" $key "$2" "$3" "$gate" >>"$journal" 2>&1 &
     clients="$clients $!"
-    children="$children $!"
+    children="$server_pid $clients"
 }
 journal_has() { tail "$journal" >"$out" && says "$1"; }
 reports() { until_true 20 journal_has "$1"; }
@@ -77,8 +77,8 @@ line_up() {
 # no_line AWK-PROGRAM: it prints nothing about the journal.
 no_line() { awk "$1" "$journal" >"$out" && [ ! -s "$out" ]; }
 
-# check_fleet WHAT PROGRAM: the order has a hand-off from each version to each version. A client that
-# missed the notifications would poll, and take too long for its rounds.
+# check_fleet WHAT PROGRAM: the order has a hand-off from each version to each version. A client
+# that missed the notifications would poll, and take too long for its rounds.
 # shellcheck disable=SC2016 # for awk
 check_fleet() {
     new_scene

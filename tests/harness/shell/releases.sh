@@ -14,8 +14,8 @@ has_history_for() {
 
 # unpack_release VERSION FOLDER [PATH...]: the paths must include dlock.h.
 unpack_release() (
-    version=$1 folder=$2
+    wanted=$1 unpacked=$2
     shift 2
-    mkdir -p "$folder" && git archive "$(commit_of "$version")" "$@" | tar -x -C "$folder" &&
-        head -n 1 "$folder/dlock.h" | grep -qF " v$version "
+    mkdir -p "$unpacked" && git archive "$(commit_of "$wanted")" "$@" | tar -x -C "$unpacked" &&
+        head -n 1 "$unpacked/dlock.h" | grep -qF " v$wanted "
 )
