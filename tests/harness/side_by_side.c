@@ -10,7 +10,7 @@
 #include <sys/wait.h>
 
 /* A machine that stood still for so long may have cost a test its lease: it is run again. */
-enum { SIDES_MAX = 8, SIDE_TRIES = 3, STANDSTILL_MS = 200 };
+enum { SIDES_MAX = 8, SIDE_TRIES = 3, STANDSTILL_MS = 200, POLL_MS = 10 };
 
 struct side {
     pid_t pid;                          /* 0 = free             */
@@ -106,8 +106,8 @@ int run_side_by_side(int processes)
                 side_start(&sides[i]);
             }
         }
-        pause_ms(2);
-        gap = now_ms() - before - 2;
+        pause_ms(POLL_MS);
+        gap = now_ms() - before - POLL_MS;
         for (int i = 0; i < SIDES_MAX; i++) {
             sides[i].standstill = gap > sides[i].standstill ? gap : sides[i].standstill;
         }

@@ -16,7 +16,7 @@ CHECK_WAITING := \
     --waiting windows tests/windows/wine.sh \
     --waiting '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(CHECK_PORTS) $(MATRIX_WAITING)) \
     --waiting '$(CHECK_REST)' $(REST_WAITING) \
-    --waiting stress 'power: tools/power.sh --check --jobs 3' \
+    --waiting 'stress CC=clang' 'power: tools/power.sh --check --jobs 3' \
     --waiting cxx build/cxx/test_cxx-gcc-11-asan build/cxx/test_cxx-clang-20-tsan \
     --waiting programs 'asan: build/programs/asan --seeds 60' \
     'tsan: build/programs/tsan --seed 61 --seeds 60' \

@@ -2,7 +2,8 @@
 # Compiles the small programs in compile/ in every way that the header promises to support, with
 # warnings as errors, and runs most. What must not compile has to say why. With QUICK set, each
 # compiler takes half of the variants that differ only in a macro or in the mix of C and C++, and
-# the standards that `make lint` parses with more warnings are left out.
+# the standards that `make lint` parses with more warnings are left out. So are the two builds that
+# test_languages.sh has made with gcc in `make test`.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/building/header/compile.sh
@@ -44,13 +45,15 @@ suite() {
     cxx=$2
     flags=
     threads=-lpthread
-    for c_std in c99 c2x gnu17; do
+    c_oldest=c99 cxx_oldest=c++11
+    [ -z "$QUICK" ] || [ "$c" != gcc ] || c_oldest='' cxx_oldest=''
+    for c_std in $c_oldest c2x gnu17; do
         works "$c -std=$c_std" calls.c
     done
     for c_std in $c_in_lint gnu99; do
         parses "$c -std=$c_std" calls.c
     done
-    for cxx_std in c++11 c++2b; do
+    for cxx_std in $cxx_oldest c++2b; do
         works "$cxx -std=$cxx_std" calls.cc
     done
     for cxx_std in c++14 $cxx_in_lint gnu++11; do
