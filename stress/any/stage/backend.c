@@ -180,8 +180,7 @@ bool backend_shift_clock(struct backend *backend, int64_t jump)
 static bool launch(struct backend *backend, struct server *server)
 {
     return server_open_under(server, backend->clock.under) ||
-           timeline_end(backend->timeline, END_FATAL,
-                        "cannot start redis-server; install it, or name it in DLOCK_TEST_SERVER");
+           timeline_end(backend->timeline, END_FATAL, "%s", server->why);
 }
 
 bool backend_open(struct backend *backend, struct timeline *timeline, int index,
