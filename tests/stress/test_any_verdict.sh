@@ -51,6 +51,14 @@ check 'a bug in a second hold is not blamed on the clock' caught client-ahead st
 judge "$lock NeedsWholeSeconds" --scenario odd-lease --patience-ms 100
 check 'a lock may refuse a fraction of a second' says 'skipped: with a fraction of a second'
 
+# A limit on the size of files has the effect of a full folder.
+echo "trap '' XFSZ; ulimit -f 2; DLOCK_TEST_SERVER='${DLOCK_TEST_SERVER-}'
+    exec sh '$server_script' \"\$@\"" >"$work/cramped"
+yes 'A acquires; A releases' | head -n 40 >"$work/story"
+run 500 env DLOCK_TEST_SERVER="sh $work/cramped" "$any" --lock "$control none" \
+    --scenario "$work/story"
+check 'a full folder is not blamed on the lock' ends 2 'the server cannot save'
+
 # --- --skip
 
 late=sweep-free/set/delay-reply/late

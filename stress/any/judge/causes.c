@@ -191,7 +191,7 @@ static bool has_value_of(const struct event *command, const struct event *store)
 static const char *explain_foreign_release(const struct inquiry *inquiry)
 {
     struct fate fate = explain_holders(inquiry);
-    if (!fate_is_release(inquiry->timeline, &fate)) {
+    if (fate.end == NULL || !fate_is_release(inquiry->timeline, &fate)) {
         return NULL;
     }
 

@@ -216,6 +216,10 @@ static void on_reply(void *owner, struct pair *pair)
     if (gate->refused == pair) {
         check_refusal(gate, reply);
     }
+    if (reply->bytes[0] == '-' && contains(reply, "MISCONF")) {
+        timeline_end(gate->timeline, END_FATAL,
+                     "the server cannot save; make room in %s, or set TMPDIR", tempdir_parent());
+    }
 
     struct event *event =
         timeline_add_at(gate->timeline, SERVER_REPLIED, gate->worker, gate->server, "to %c: %.*s",
