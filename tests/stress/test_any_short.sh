@@ -23,7 +23,8 @@ all-busy cut-request false-busy Report failures
 all-errors calm false-error Report it as busy
 trusting late-reply expired Read the clock
 END
-for line in 'A      > acquire' 'server runs for A: "SET"' 'proxy  delays that reply' 'A      < acquired'
+for line in 'A      > acquire' 'server runs for A: "SET"' 'proxy  delays that reply' \
+    'A      < acquired'
 do
     check "the timeline has: $line" says "$line"
 done

@@ -26,8 +26,8 @@ shared_home=$home
 
 # --- single runs
 
-# The lock with the bug, the run that catches it, the violation, and a part of the explanation. A bug
-# may show only within a part of the lease, so that is long.
+# The lock with the bug, the run that catches it, the violation, and a part of the explanation. A
+# bug may show only within a part of the lease, so that is long.
 bugs="DeletesByItsClock sweep-release/del/delay-request/late foreign-release delete in one script
 DeletesByItsClock sweep-release/del/stray-request/late foreign-release delete in one script
 TakesOverBlindly sweep-dead/del/delay-request/try overlap A sent that

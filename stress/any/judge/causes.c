@@ -323,7 +323,7 @@ static const char *remedy_for_key(const struct inquiry *inquiry, const struct ev
     return errand == ERRAND_RELEASE ? "End the renewals in every release, even if it fails." : NULL;
 }
 
-/* The keys that exist come right before the event, on each server the last that was written first. */
+/* The keys that exist come right before the event. The one that was written last is first. */
 static const char *explain_wait(const struct inquiry *inquiry)
 {
     bool is_silent = state_silence(inquiry);

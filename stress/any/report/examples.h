@@ -10,7 +10,7 @@ struct example {
     bool is_random;   /* a repetition may not show it                    */
     int steps;        /* of its story                                    */
     size_t length;    /* its events, before it was cut to fit a screen   */
-    char places[6 * TEXT_MAX];   /* the scenarios and faults of all these runs, each after a comma */
+    char places[6 * TEXT_MAX];   /* their scenarios and faults, each after a comma */
 };
 
 struct examples {

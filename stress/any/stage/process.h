@@ -38,8 +38,8 @@ bool process_is_busy(pid_t session);
 /* False if no process of either session has a TCP socket. */
 bool process_may_use_tcp(const struct process *process);
 
-/* For the main process, before all runs and after each round. A daemon that a worker has started lives until
- * the second call, because other workers may use it. */
+/* For the main process, before all runs and after each round. A daemon that a worker has started
+ * lives until the second call, because other workers may use it. */
 void process_adopt_orphans(void);
 void process_kill_orphans(void);
 
