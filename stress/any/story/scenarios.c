@@ -115,7 +115,7 @@ const struct scenario scenarios[] = {
      "A acquires; B must wait; the server's clock jumps 2 leases back; A releases\n"
      "B acquires; A must wait"},
 
-    {"client-ahead", "A worker whose clock is ahead does not take a held lock.",
+    {"client-ahead", "A worker whose clock is ahead does not acquire a held lock.",
      WITH_EQUAL_CLOCKS "B's clock jumps 2 leases forward; A acquires; B must wait"},
 
     /* If A's own clock were set back, the kernel would end all of its timed waits at once. */
