@@ -48,3 +48,16 @@ def test_greenlets_take_turns_and_time_out(server, first):
         if green.__name__ == "gevent":
             assert green.wait(timeout=PATIENCE), "a watcher is left"
     """)
+
+
+def test_an_exit_in_a_signal_handler_releases_a_kept_lock(server):
+    server.run("""
+        import contextlib, gevent, signal
+
+        for install in signal.signal, gevent.signal_handler:
+            with contextlib.suppress(SystemExit), locks.acquire("key", keep=1000):
+                install(signal.SIGALRM, lambda *_: sys.exit(0))
+                gevent.spawn(signal.setitimer, signal.ITIMER_REAL, 0.01)
+                gevent.sleep(PATIENCE)
+            assert server("del", "key") == "0", install
+    """)

@@ -67,7 +67,7 @@ def test_an_exit_from_a_signal_handler_releases(server, handler):
 
 def test_an_exit_after_an_interruption_releases(server):
     server.run("""
-        import asyncio, contextlib, gevent, signal
+        import asyncio, contextlib, signal
         from signal import SIGALRM
 
         def soon():
@@ -83,11 +83,6 @@ def test_an_exit_after_an_interruption_releases(server):
         def cancels(*arguments):
             del arguments  # the handler itself is not recognized
             raise asyncio.CancelledError
-
-        def in_gevent(install):
-            install(SIGALRM, lambda *_: sys.exit(0))
-            gevent.spawn(soon)
-            gevent.sleep(PATIENCE)
 
         async def task(handler):
             asyncio.get_running_loop().add_signal_handler(SIGALRM, handler)
@@ -110,8 +105,7 @@ def test_an_exit_after_an_interruption_releases(server):
 
         assert is_kept(asyncio.run, finishes()) and is_kept(handles_a_timeout, 0.01)
         kept = [is_kept(catches, signal.default_int_handler), is_kept(catches, lambda *_: 1 / 0),
-                is_kept(catches, cancels), is_kept(asyncio.run, task(sys.exit)),
-                is_kept(in_gevent, signal.signal), is_kept(in_gevent, gevent.signal_handler)]
+                is_kept(catches, cancels), is_kept(asyncio.run, task(sys.exit))]
         assert not any(kept), kept
     """)
 
