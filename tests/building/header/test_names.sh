@@ -61,8 +61,9 @@ for language in C C++ 'C with TLS' 'C++ with TLS'; do
     none "$language: every public function is a symbol" "$(
         for name in $functions; do grep -qx "T $name" "$work/symbols" || echo "$name"; done
     )"
-    none "$language: the only global variables are the lives, plugs and forks, all private" "$(
-        grep '^[BbCDdGgSs] ' "$work/symbols" | grep -vxE 'b dlocki_(lives|plugs|forks)'
+    none "$language: the only global variables are those of the whole process, all private" "$(
+        grep '^[BbCDdGgSs] ' "$work/symbols" |
+            grep -vxE 'b dlocki_(lives|plugs|forks|openssl_is_kept)'
     )"
     none "$language: each shared Lua function is stored once" "$(
         for file in src/scripts/shared/*.lua; do
