@@ -91,9 +91,15 @@ static bool note_inner_session(void *user, pid_t pid)
     return process->inner != 0;
 }
 
+static bool kernel_lists_children(void)
+{
+    return access("/proc/thread-self/children", R_OK) == 0;
+}
+
+/* A search of all processes could find a daemon in the user's session that has got the pipes. */
 void process_locate(struct process *process)
 {
-    if (process->inner == 0) {
+    if (process->inner == 0 && kernel_lists_children()) {
         process_find(ANY_SESSION, note_inner_session, process);
     }
 }
@@ -274,8 +280,7 @@ static bool is_our_child(pid_t pid)
 bool process_find(pid_t session, bool (*is_wanted)(void *user, pid_t pid), void *user)
 {
     const struct search search = {session, is_wanted, user};
-    bool lists_children = access("/proc/thread-self/children", R_OK) == 0;
-    if (!lists_children) {
+    if (!kernel_lists_children()) {
         return search_all(&search);
     }
 

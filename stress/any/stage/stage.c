@@ -273,6 +273,7 @@ bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock
     (void)!getrandom(&id, sizeof id, 0);
     timeline_restart(timeline);
     stage->paused_until = 0;
+    stage->unheard = NULL;
 
     /* A script that the last story has loaded would change which requests the new A sends. */
     bool is_kept = *stage->directory != '\0';
