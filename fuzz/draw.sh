@@ -8,6 +8,13 @@
 # The places are numbered in a fixed random order, and FUZZ_PLACES (1-40) selects a range. Each
 # fault meets the seeds first. Then the targets that reach its place share FUZZ_SECONDS (60) of
 # processor time; 0 tries only the seeds. A fault may be harmless, so a miss is no failure.
+#
+# All faults share one build without optimization, and one is active at a time:
+#
+#     <, <=, >, >=       the limit moves by one
+#     ==, !=             the comparison is reversed
+#     + 1                it is left out
+#     a check for NULL   the pointer is assumed to be valid
 
 # shellcheck disable=SC2031 # suites.sh has its own $target in a subshell
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1

@@ -1,6 +1,6 @@
 /* For targets that allocate much. AddressSanitizer holds back 256 MB of freed memory, so no new
  * block is ever in the processor's cache. A use after free happens within one input, for which far
- * less is enough. ASAN_OPTIONS overrides this. */
+ * less is enough. ASAN_OPTIONS=quarantine_size_mb=256 restores the default. */
 #ifndef FUZZ_QUARANTINE_H
 #define FUZZ_QUARANTINE_H
 

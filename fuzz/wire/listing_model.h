@@ -1,6 +1,10 @@
 /* A mode of fuzz/wire.c: lists and inspects the locks of one server or of a quorum, and computes
  * from the servers' state what the result must be. Any server may be a proxy with several shards.
- * The input after "#*" is the dice of fuzz/dice.h. */
+ * The input after "#*" is the dice of fuzz/dice.h.
+ *
+ * A quorum has 3 to 5 servers, whose locks differ. A server may also be down, or deny a command.
+ * A listing must have every held lock, or fail. A lock's lease and fence must be those of a
+ * majority, and its holder must have the most servers. */
 #ifndef FUZZ_LISTING_MODEL_H
 #define FUZZ_LISTING_MODEL_H
 

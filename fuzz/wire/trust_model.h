@@ -1,7 +1,8 @@
 /* A mode of fuzz/wire.c: a host name fails or moves, and each call must have the result that "Host
  * names" in docs/reference.md promises. The input after "#@" is the dice of fuzz/dice.h.
  *
- * Each case begins with server 0 at address 0. Server 1 lacks its locks, and would grant them. */
+ * Each case begins with server 0 at address 0. Server 1 lacks its locks, and would grant them.
+ * The dice choose what listens at each address. A stranger must get no acquire, and end no lock. */
 #ifndef FUZZ_TRUST_MODEL_H
 #define FUZZ_TRUST_MODEL_H
 

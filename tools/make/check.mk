@@ -1,5 +1,15 @@
 # `make check`: everything beyond `make test`, in one queue.
-# docs/contributing/testing.md says what it shortens.
+# docs/contributing/testing.md says what it leaves out. It shortens these targets:
+#
+# - The random suites get 2,000 seeds, in the debug build. One test drops 2,000 handles instead of a
+#   million. Each variant of the header's macros gets one compiler.
+# - `lint` leaves gcc's optimizer to the release programs where it can.
+# - The simulator runs 500 plain lives, 100 dear ones, and 300 of each other kind.
+# - `test-programs` runs 60 programs per sanitizer, and `test-cxx` two of its six variants.
+# - `test-releases` tries the first and the last release.
+# - Each fuzzer tries at most 2,000 inputs, with a fixed seed.
+# - `stress-power` makes two runs on each set-up: see --check in tools/power.sh.
+# - `mutants` runs with QUICK=1, and with --since for the last 30 commits.
 #
 # make first builds all programs, which keeps every processor busy. Then the suites with real
 # servers mostly wait, and the suites that compute use the processors meanwhile. tools/run.sh

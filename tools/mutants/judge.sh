@@ -1,6 +1,10 @@
 #!/bin/sh
 # For tools/mutants.sh, which reads it with ".": runs tests with one mutant, and gives the verdict.
 # A target is a whole suite, or one test as SUITE:TEST.
+#
+# In unit and engine tests, a loop is caught by a limit on processor time, and a deadlock when no
+# thread has woken for five seconds. In other suites, a test that takes far longer than usual has
+# caught the mutant.
 # shellcheck disable=SC2154 # mutants.sh sets `work` and the options
 
 # Waits until the program has ended, or until all its threads have slept for five seconds without

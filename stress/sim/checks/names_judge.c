@@ -1,5 +1,15 @@
 /* The rules on names. The other rules hold too, and a name with several addresses, a name that
- * rotates and a name that moves away from a live server excuse nothing in them. */
+ * rotates and a name that moves away from a live server excuse nothing in them.
+ *
+ * - A stranger gets no acquire, causes no loss, and does not make fail_open apply.
+ * - A holder survives failing lookups. On one server, a client that has read the run id also
+ *   acquires.
+ * - A client in use is connected to each sentinel within 6 s plus the cache's time.
+ * - A client in use leaves an address that its name has left. scout.c says when it may stay.
+ * - An idle client looks up nothing.
+ *
+ * A cached answer cannot be told from a true one. So a client finds no stranger at an address for
+ * 2.5 s after an answer gave it that address. */
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"

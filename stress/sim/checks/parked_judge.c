@@ -1,6 +1,11 @@
 /* What parking must not cost. The other rules excuse a client while it uses a socket that carries
  * nothing, so these rules limit for how long it may do that.
  *
+ * - A client resumes no socket that has been silent for 30 s (its first one: 20 s), or whose path
+ *   it knows to be dead.
+ * - On a parked socket, each abandoned acquire is followed by its release.
+ * - A renewed lease of 4 s or more survives a silent socket if a new connection would work.
+ *
  * A late reply needs no rule here. If it became a grant, renewal.c would miss the lease on the
  * server. And judge.c finds each lock that its client neither holds nor means to release. */
 #include "stress/sim/checks/excuses.h"

@@ -6,7 +6,18 @@
  *   harm_judge.c     the rules
  *   harm_trials.c    tests of these rules
  *
- * The old master that returns as an empty replica is a fault of names.c. */
+ * "wrong-answer": for up to minutes, all or some lookups give an address that refuses connections,
+ * is silent or frozen, is an empty replica, or wants a login. A holder's extends and releases must
+ * succeed on the connection that works. After 30 s, that connection must carry no acquires.
+ *
+ * "empty-replica", in names.c: a single server crashes and returns as an empty replica. Its name or
+ * proxy leads to the new master up to 20 s later. No holder and no release may take the replica's
+ * reply for a loss.
+ *
+ * "slow-login": the first reply on each new connection takes up to 850 ms. The client must give the
+ * address the whole timeout, unless it has just dialled a useless one.
+ *
+ * The lines `answers` and `servers` of the summary show how often these situations arose. */
 #ifndef SIM_HARM_H
 #define SIM_HARM_H
 
