@@ -1,6 +1,6 @@
 """Prints the command of a sample in docs/containers.md, quoted for a shell.
 
-usage: container.py Dockerfile|CronJob|Deployment
+usage: container.py Dockerfile|CronJob|Deployment JOB_NAME
 """
 import json
 import pathlib
@@ -13,7 +13,17 @@ import yaml
 PAGE = pathlib.Path("docs/containers.md").read_text()
 
 
-def command(kind):
+def expanded(container, job):
+    """Kubernetes replaces $(NAME) in the command with the container's variable."""
+    fields = {"metadata.labels['job-name']": job}
+    words = container["command"]
+    for variable in container.get("env", []):
+        value = fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
+        words = [word.replace(f"$({variable['name']})", value) for word in words]
+    return words
+
+
+def command(kind, job):
     if kind == "Dockerfile":
         return json.loads(re.search(r"^ENTRYPOINT (.*)", PAGE, re.M)[1])
 
@@ -26,7 +36,7 @@ def command(kind):
 
     [container] = spec["template"]["spec"]["containers"]
     assert container["envFrom"] == [{"secretRef": {"name": "dlock"}}]
-    return container["command"]
+    return expanded(container, job)
 
 
-print(shlex.join(command(sys.argv[1])))
+print(shlex.join(command(*sys.argv[1:])))

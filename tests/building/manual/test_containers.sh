@@ -27,8 +27,6 @@ while [ -d "$POD" ] && [ ! -s "$POD/exit" ]; do sleep 0.1; done
 exit "$(cat "$POD/exit")"
 END
 cp "$image/worker" "$image/backup"
-# Midnight must not change the job's id during the test.
-printf '#!/bin/sh\nexec %s -d @0 "$@"\n' "$(command -v date)" >"$image/date"
 chmod +x "$image"/*
 
 # --- pods
@@ -40,10 +38,10 @@ if ! $engine true 2>"$out"; then
     engine='setsid --fork --wait'
 fi
 
-# pod NAME SAMPLE: starts the sample's container.
+# pod NAME SAMPLE [JOB]: starts the sample's container.
 pod() {
     mkdir "$work/$1"
-    line=$(/usr/bin/python3 tests/building/manual/container.py "$2") || exit 1
+    line=$(/usr/bin/python3 tests/building/manual/container.py "$2" "${3:-backup-1}") || exit 1
     POD=$work/$1 PATH=$image:$PATH $engine sh -c "exec $line" </dev/null >>"$out" 2>&1 &
     echo $! >"$work/$1/engine"
     children="$children $!"
@@ -94,6 +92,8 @@ check 'CronJob: a failure is the status of the pod' job_ends failing 3
 check 'CronJob: another pod takes over' eval 'works second && job_ends second 0'
 pod late CronJob
 check 'CronJob: a later pod succeeds without the job' exits late 0
+pod next CronJob backup-2
+check 'CronJob: the next Job runs, even on the same date' eval 'works next && job_ends next 0'
 
 pod leader Deployment
 works leader
