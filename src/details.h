@@ -84,7 +84,18 @@ HOW LONG A CALL TAKES
 
 MEMORY
     dlock_open() allocates room for 64 locks, or for config.reserve_locks. Once connected, a call
-    allocates only if more locks and calls are in use at once than ever before. New connections,
-    TLS, listings, clusters and quorums are among the exceptions. Memory for replies is bounded,
-    whatever the server sends. See docs/reference.md.
+    allocates only if more locks and calls are in use at once than ever before. Memory for replies
+    is bounded, whatever the server sends. See docs/reference.md.
+
+    Further memory is allocated in these cases:
+    - hiredis and the name lookup allocate for each new connection, and OpenSSL at any time. hiredis
+      also allocates briefly in dlock_open().
+    - A cluster allocates when it first uses a master. A quorum reserves no room unless you set
+      reserve_locks.
+    - When a name first gets other addresses, dlock allocates the connection that tries them.
+    - When a TLS connection first times out, dlock allocates room to keep 32 of them.
+    - Up to 4096 events can wait for on_event. Debts beyond DLOCK_DEBT_MAX are allocated; if that
+      fails, the lock or the place in the queue is left to expire.
+    - dlock_list() needs 4 MB plus the keys. The server's list of clients, or a reply to
+      dlock_server_command(), can take up to 16 MB more.
 */

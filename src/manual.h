@@ -1,4 +1,4 @@
-/* dlock.h - v0.9.0 - a lock shared by many machines, on Redis - licence: end of file
+/* dlock.h - v0.10.0 - a lock shared by many machines, on Redis - licence: end of file
 
 WHAT IT IS
     A lock that works across machines, in one header. The lock is a key on a Redis (6.2 or later) or
@@ -20,7 +20,7 @@ USE IT
                 fprintf(stderr, "%s\n", error.text);
                 return 1;
             }
-            dlock_options options = {.expiry_ms = 10000, .wait_ms = 5000};
+            dlock_options options = {.wait_ms = 5000, .auto_renew = true};
             dlock_lock lock = DLOCK_INIT;
             if (dlock_acquire(factory, &lock, "lock:orders:42", &options)) {
                 printf("acquired, fence %llu\n", (unsigned long long)dlock_fence(&lock));
@@ -97,11 +97,11 @@ MACROS                       (define before the include)
                              (default: 64, at least 2)
 
 LIMITS OF THIS VERSION
-    dlock is tested on Linux, with Redis 7.0 and later, and with Valkey. docs/building.md says how
+    dlock is tested on Linux, with Redis 6.2 and later, and with Valkey. docs/building.md says how
     far Windows, macOS and FreeBSD are tested. On Windows, link with -lws2_32 -lbcrypt.
 
 CONTENTS
-    The declarations come first, then the rules below, the C++ LAYER, and the implementation.
-    Each function is described at its declaration, after this comment. These sections follow:
+    The declarations come next, each with its description. Then come the rules that apply to
+    several functions, the C++ LAYER, and the implementation. Search for these rules by name:
     WAITING - RENEWAL - THREADS - NAMES - HOW LONG A CALL TAKES - MEMORY
 */

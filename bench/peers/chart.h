@@ -1,5 +1,5 @@
 /* Draws the results with gnuplot: a row of panels for each round trip, and a column for each
- * measure, or only one figure as bars. It shows the scenarios that release the lock at once, where
+ * measure, or only one scenario as bars. It shows the scenarios that release the lock at once, where
  * libraries differ most. */
 #ifndef PEERS_CHART_H
 #define PEERS_CHART_H
@@ -133,27 +133,38 @@ inline void plot_panels(FILE *gnuplot, const results &found)
 
 constexpr size_t BARS_PROCESSES = 8;
 
+inline double bar_length(const results &found, const contestant &who, const column &shown)
+{
+    for (const point &each : points_of(found, who, shown)) {
+        if (each.processes == BARS_PROCESSES) {
+            return each.height.value;
+        }
+    }
+    return 0;
+}
+
+/* The hand-offs are drawn as a part of the acquisitions. Alone, they would be read as speed. */
 inline void plot_bars(FILE *gnuplot, const results &found)
 {
     const comparison &at = found.delayed;
     fputs("$bars << END\n", gnuplot);
     for (const contestant &who : at.contestants) {
-        bool is_ours = who.name.rfind("dlock", 0) == 0;
-        for (const point &each : points_of(found, who, HANDOFFS)) {
-            if (each.processes == BARS_PROCESSES) {
-                fprintf(gnuplot, "%s %.0f %s\n", who.name.c_str(), each.height.value,
-                        is_ours ? "0x0072b2" : "0xaaaaaa");
-            }
-        }
+        fprintf(gnuplot, "%s %.0f %.0f\n", who.name.c_str(), bar_length(found, who, HANDOFFS),
+                bar_length(found, who, ACQUIRED));
     }
 
     fprintf(gnuplot,
-            "END\nset title 'Hand-offs per second among %zu processes, round trip %.2f ms'\n"
-            "set key off\nset border 0\nunset xtics\nset ytics scale 0\nset xrange [0:*]\n"
-            "set rmargin 8\nset yrange [%zu - 0.5:-0.5]\nset style fill solid noborder\n"
-            "plot $bars using ($2 / 2):0:($2 / 2):(0.35):3:ytic(1) with boxxyerror "
-            "linecolor rgbcolor variable, '' using 2:0:2 with labels left offset 0.5,0\n",
+            "END\nset title 'Fairness: acquisitions a second, %zu processes, round trip %.2f ms'\n"
+            "set key at screen 0.5,0.05 center horizontal Left reverse samplen 1 width -4\n"
+            "set border 0\nunset xtics\nset ytics scale 0\nset xrange [0:*]\nset bmargin 2\n"
+            "set rmargin 12\nset yrange [%zu - 0.5:-0.5]\nset style fill solid noborder\n",
             BARS_PROCESSES, at.round_trip_ms, at.contestants.size());
+    fputs("plot $bars using ($2 / 2):0:($2 / 2):(0.35):ytic(1) with boxxyerror "
+          "linecolor '#0072b2' title 'by another process (hand-offs)', "
+          "'' using (($2 + $3) / 2):0:(($3 - $2) / 2):(0.35) with boxxyerror "
+          "linecolor '#cccccc' title 'by the same process again', "
+          "'' using 3:0:(sprintf('%d of %d', $2, $3)) with labels left offset 0.5,0 notitle\n",
+          gnuplot);
 }
 
 struct chart {
@@ -162,7 +173,7 @@ struct chart {
 };
 
 constexpr chart ALL_PANELS = {"1000,620", plot_panels};
-constexpr chart BARS = {"640,260", plot_bars};
+constexpr chart BARS = {"680,290", plot_bars};
 
 /* Draws nothing if the path is empty. False: gnuplot has said why. */
 inline bool draw(const chart &wanted, const std::string &path, const results &found)

@@ -40,13 +40,14 @@ enum {
     HANG_SECONDS = 60   /* who has not answered by then never will */
 };
 
-const char USAGE[] = "usage: peers [--seconds N] [--json FILE] [--svg FILE] [--bars FILE]\n"
-                     "What does a lock cost on this machine, with dlock and with other libraries?\n"
-                     "  --seconds N  measure for about so long (20 or more, default 300)\n"
-                     "  --json FILE  keep the figures for programs\n"
-                     "  --svg FILE   draw a chart for both round trips\n"
-                     "  --bars FILE  draw only the hand-offs among 8 processes at 1 ms\n"
-                     "  --help       this text\n";
+const char USAGE[] =
+    "usage: peers [--seconds N] [--json FILE] [--svg FILE] [--bars FILE]\n"
+    "What does a lock cost on this machine, with dlock and with other libraries?\n"
+    "  --seconds N  measure for about so long (20 or more, default 300)\n"
+    "  --json FILE  keep the figures for programs\n"
+    "  --svg FILE   draw a chart for both round trips\n"
+    "  --bars FILE  draw only the acquisitions and hand-offs of 8 processes at 1 ms\n"
+    "  --help       this text\n";
 
 const peers::scenario SCENARIOS[] = {{1, 0}, {2, 0}, {8, 0}, {32, 0}, {2, 20}, {8, 20}, {32, 20}};
 

@@ -103,17 +103,18 @@ static void list_scenarios(FILE *out)
 
 static void list_steps(FILE *out)
 {
-    fprintf(
-        out,
-        "# W is A, B, C or \"the holder\". N is a number, such as 1.5. S is \"the server\",\n"
-        "# which means all servers. With --quorum, S can also be \"the minority\" (the first\n"
-        "# servers), \"the majority\" (the rest), \"the last server\", or \"server 1\" and so "
-        "on.\n"
-        "# R is a request's command, such as set, or set.2 for the second one. A timeline has the\n"
-        "# names of scripts. E is NOSCRIPT, OOM, READONLY, BUSY or LOADING.\n");
+    fprintf(out,
+            "# W is A, B, C or \"the holder\". N is a number, such as 1.5. S is \"the server\",\n"
+            "# which means all servers. With --quorum, S can also be \"the minority\" (the first\n"
+            "# servers), \"the majority\" (the rest), \"the last server\", or \"server 1\" and so "
+            "on.\n"
+            "# R is a request's command, such as set, or set.2 for the second one from then on.\n"
+            "# A script has a checksum, as in eval-3fa2, which --timelines shows.\n"
+            "# E is NOSCRIPT, OOM, READONLY, BUSY or LOADING.\n");
     for (const struct phrase *each = phrases; each->pattern != NULL; each++) {
         fprintf(out, "%s\n", each->pattern);
     }
+    fputs(notes_on_phrases, out);
 }
 
 static const struct setting options[] = {

@@ -13,6 +13,7 @@ import subprocess
 import sys
 
 REPORTS = pathlib.Path("build/peers")
+NOTES = pathlib.Path("stress/any/peers.txt")
 WORKERS = "stress/any/workers"
 
 
@@ -93,6 +94,7 @@ def main(program, dlock, *options):
                   ("three servers", quorum_commands(dlock), (*options, "--quorum", "3"))]
     for title, locks, flags in tables:
         print_table(title, [measure(program, *lock, flags) for lock in locks.items()])
+    print(NOTES.read_text(), end="")
 
 
 if __name__ == "__main__":

@@ -190,6 +190,9 @@ check 'a test that does not start replaces the old reports' reported 0 1
 # --- the page ---
 
 page=docs/any-lock.md
+run 20 "$any" --steps
+check '--steps explains the steps, as the page says' says '# After the last step'
+
 story "$(block $page 'server 1 is killed')"
 judge "$control none" --quorum 5 "$roomy" --scenario "$work/story"
 check "the page's story for a quorum passes" counts 0 '1 passed'
@@ -225,7 +228,7 @@ shown_defect() {
 shown_defect "$(echo "$first_commands" | sed 1d)" late-reply expired
 shown_defect "$(block $page "make stress-any LOCK='$control forgetful'")" restart-bare empty-vote
 
-only sweep-release/del/stray-request/self
+only late-release
 typed "$(readme_command stress-any)"
 check 'README.md: the bug is caught as shown' says_as_in_readme stress-any
 

@@ -149,7 +149,7 @@ TEST(test_two_holders_are_shown_rather_than_an_earlier_lost_lock)
     write_lost_lock();
     hold(2, 50000, 50010, 52000, 3);
     hold(3, 50000, 51000, 53000, 4);
-    assert_non_null(strstr(draw(), "A later violation: two processes held"));
+    assert_non_null(strstr(draw(), "A violation: two processes held"));
 }
 
 /* The release of process 0 returns OK long after its lease, so the judge counts an overlap. */

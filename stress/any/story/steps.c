@@ -95,6 +95,34 @@ const struct phrase phrases[] = {
     {0},
 };
 
+const char notes_on_phrases[] =
+    "#\n"
+    "# 'A acquires' waits for the lock. 'A starts to acquire' does not, and 'A answers' waits\n"
+    "#   until that call ends.\n"
+    "# 'A tries' continues once A holds the lock or waits. 'A tries once' is not repeated\n"
+    "#   after a failure.\n"
+    "# 'A must wait' tests exclusion: A tries during another worker's lease. As the last\n"
+    "#   step, or between a fault and a release, it lasts until A has answered twice, or that\n"
+    "#   lease is nearly over. 'A must not wait' fails after half a lease.\n"
+    "# 'A pauses between attempts' waits until A sleeps.\n"
+    "# 'C releases first' holds back the requests and replies of the other workers meanwhile.\n"
+    "# 'A checks its lock' sends held. If another worker has replaced A, it sends held again\n"
+    "#   after A has had time to act on its own. 'A works for 2 leases' keeps sending held.\n"
+    "# 'A may renew' waits up to a lease for a renewal. 'A should renew' also adds the note\n"
+    "#   no-renewal if there is none.\n"
+    "# 'A has a fence' skips the scenario if A has none.\n"
+    "# 'the fault hits A' skips the scenario if A does not send that request.\n"
+    "# 'the lock is examined' ends A's faults. If A holds the lock, its requests are held\n"
+    "#   back until B takes over, and it must stop claiming the lock. After A's release, the\n"
+    "#   next worker must still wait for B.\n"
+    "# A worker's 'next request' and 'next reply' count only requests that name the key.\n"
+    "# A worker that 'is disconnected' can reconnect. If it 'is cut off', no bytes pass.\n"
+    "# A server that 'is stopped', 'is killed' or 'runs out of memory' keeps its data.\n"
+    "#\n"
+    "# After the last step, all faults end. A holder that another worker has replaced gets\n"
+    "# one lease for its renewals, and must not claim the lock. Each waiter must get its\n"
+    "# turn. Then the workers are killed, and a new worker must get the lock.\n";
+
 static bool names_server(const struct step *step, int server, int servers)
 {
     bool in_minority = server < servers - majority_of(servers);

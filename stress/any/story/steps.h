@@ -37,6 +37,9 @@ struct phrase {
 /* The last has no pattern. */
 extern const struct phrase phrases[];
 
+/* For --steps: what the patterns alone do not say. */
+extern const char notes_on_phrases[];
+
 /* In the timeline, these two steps enclose the requests that the sweep may strike. */
 #define OBSERVATION_BEGINS "A is observed"
 #define OBSERVATION_ENDS "the lock is examined"

@@ -21,7 +21,7 @@ static bool have_link(struct nemesis *nemesis)
         int nth = (int)draw(&nemesis->link_dice, (uint64_t)link_servers(url));
         nemesis->link = link_open_nth(url, nth, LINK_MS, why, sizeof why);
         if (nemesis->link == NULL && nemesis->options.server != NULL) {
-            give_up(nemesis, "the nemesis cannot reach the server: %.150s", why);
+            give_up(nemesis, "cannot reach the server to inject faults: %.150s", why);
         }
     }
     return nemesis->link != NULL;

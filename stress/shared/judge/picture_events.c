@@ -83,8 +83,7 @@ void name_event(const struct painter *painter, const struct finding *event, char
 {
     char who[60] = "";
     char which[30] = "";
-    const char *first =
-        is_first_violation(painter, event) ? "The first violation" : "A later violation";
+    const char *first = is_first_violation(painter, event) ? "The first violation" : "A violation";
     const char *what = event->kind == A_FAULT ? (event->change > 0 ? "On your servers" : "A fault")
                        : event->kind == FINDING_EXCUSED ? "Not a violation (the server lost a lock)"
                        : event->kind == IDLE            ? "The worst violation"

@@ -18,7 +18,7 @@ macro() { # its value
 
 sed '/\*\//q' dlock.h >"$work/preamble"
 same 'the list of contents names the sections of the common rules, in their order' \
-    "$(sed '1,/These sections follow:$/d; $d' "$work/preamble" | tr -s ' \n' ' ' |
+    "$(sed '1,/these rules by name:$/d; $d' "$work/preamble" | tr -s ' \n' ' ' |
         sed 's/^ //; s/ $//; s/ - /\n/g')" \
     "$(grep '^[A-Z][A-Z]' src/details.h)"
 
@@ -172,7 +172,7 @@ check "the guide's commands compile its C program without a message, and run it"
     is "$status $(wc -l <"$out")" '0 1'
 check "the guide's first program acquires" says 'acquired, fence 1'
 # A reader puts long work into these samples, and may have no server yet.
-for sample in README-1.c guide-1.c cxx-1.cc; do
+for sample in README-1.c guide-1.c cxx-1.cc preamble-1.c; do
     check "$sample renews its lock" grep -qE 'auto_renew = true|\.renew\(\)' "$work/$sample"
 done
 redis set lock:orders:42 other >/dev/null
@@ -382,8 +382,11 @@ done
 # The command dlock: the lines for a shell end well, and say what they say.
 provide_command
 looked_at() { sed -n 's/^ *\(ok\|warning\|problem\)  *\(.\{12\}\).*/\2/p' "$@"; }
-same 'docs/command.md has what dlock doctor looks at' \
-    "$(dlock -u "unix://$socket" doctor | looked_at)" "$(looked_at docs/command.md)"
+# test_troubleshooting.sh compares the full list of checks with the code.
+looked_at docs/command.md >"$work/checks"
+same 'docs/command.md shows three checks of dlock doctor' \
+    "3 $(dlock -u "unix://$socket" doctor | looked_at | grep -xFf "$work/checks")" \
+    "$(grep -c . "$work/checks") $(cat "$work/checks")"
 run 60 sh -ec "$(block README.md 'dlock -u' | sed "s|redis://[^ ]*|unix://$socket|")"
 same 'README.md: the command runs its job' "$status $(cat "$out")" '0 one process at a time'
 run 60 sh -ec "$(cat "$work/command-1.sh")"

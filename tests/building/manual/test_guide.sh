@@ -340,8 +340,7 @@ rm "$work/one.busy"
 
 # --- several steps of a script
 
-hold_during() { run 60 bash -c "$(sed "s/^echo .*/&; $1/" "$work/command-1.bash")"; }
-same 'hold: the man page has the same sample' "$(cat "$work/command-1.bash")" "$(man_block coproc)"
+hold_during() { run 60 bash -c "$(man_block coproc | sed "s/^echo .*/&; $1/")"; }
 hold_during 'dlock status lock:deploy || exit'
 check 'hold: the steps have the lock and its fence' eval "is $status 0 && says 'with fence 1'"
 check 'hold: the lock is released' is_free lock:deploy

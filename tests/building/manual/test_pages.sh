@@ -129,17 +129,18 @@ claims 'baseline' "| $(alone baseline 2) us for \`SET NX PX\`"
 
 libraries() { table 'at a round trip of 1 ms:'; }
 ours() { libraries | cell 'dlock|' "$1" | rounded; }
-rival() { libraries | grep -v '^dlock' | sort -t '|' -k 3rn | sed 1q | cell '' "$1" | rounded; }
-claims 'hand-offs' "1 ms | $(ours 3) a second | $(rival 3) a second for the best"
+rival() { libraries | grep -v '^dlock' | sort -t '|' -k 2rn | sed 1q | cell '' "$1" | rounded; }
+claims 'acquisitions' "1 ms | $(ours 2) a second | $(rival 2) a second for the best"
 claims 'waits' "| $(ours 4) ms | $(rival 4) ms for that library"
 
-bars() { sed -n 's/.*<tspan[^>]*>\([0-9]*\)<.*/\1/p' docs/hand-offs.svg | sort -rn | head -n 4; }
+# The table rounds a small figure to a tenth, so only the larger ones must equal the picture's.
+bars() { grep -o '[0-9]* of [0-9]*<' docs/hand-offs.svg | tr -d '<' | sort -rn | head -n 4; }
 same_set "the README's picture has the highest measured hand-offs" "$(bars)" \
-    "$(libraries | cut -d '|' -f 3 | sort -rn | head -n 4)"
+    "$(libraries | awk -F '|' '{ print $3 " of " $2 }' | sort -rn | head -n 4)"
 
 server_ratio() { table '^## What the server pays' | cell "$1" 4; }
-claims 'server time for one caller' "needs $(server_ratio 'one caller') times as much"
-claims 'server time in a pipeline' "[$(server_ratio '100 keys') times in a pipeline]"
+claims 'server time for one caller' "needs $(server_ratio 'one caller') times the processor"
+claims 'server time in a pipeline' "[$(server_ratio '100 keys') times if commands are"
 
 mutants=$(cat tests/mutants/*.txt tests/mutants/*/*.txt | grep -c '^[a-z]')
 claims 'number of mutants' "Over $(echo $((mutants - mutants % 500)) | sed 's/...$/,&/') bugs"
@@ -190,11 +191,29 @@ none 'docs/review.md names only functions that exist' "$(
         grep -q "^static.* $name(" dlock.h || echo "$name"
     done
 )"
+deciding() { sed -n '/^| read |/,/^$/p' docs/review.md | cut -d '|' -f "$1" | quoted; } # COLUMN
 none 'each test of docs/review.md catches a mutant' "$(
-    sed -n '/^| read |/,/^$/p' docs/review.md | cut -d '|' -f 4 | quoted | while read -r name; do
+    deciding 4 | while read -r name; do
         grep -qrE ":$name( |$)" tests/mutants || echo "$name"
     done
 )"
+
+# source_of NAME: a script, or a function with the comment above it.
+source_of() {
+    case $1 in
+    *.lua) cat "src/$1" ;;
+    *)
+        awk -v name=" $1(" '
+            /^(static|DLOCK_DEF) / && index($0, name) && !/;$/ { is_found = 1 }
+            { text = $0 == "" && !is_found ? "" : text $0 "\n" }
+            is_found && /^}/ { printf "%s", text; exit }' dlock.h
+        ;;
+    esac
+}
+lines=$(deciding 2 | while read -r name; do source_of "$name"; done | wc -l)
+about=$(((lines + 50) / 100))00
+check "docs/review.md counts its $lines deciding lines" grep -q "about $about lines" docs/review.md
+claims 'number of deciding lines' "[About $about lines]"
 
 # --- the command's tables and its man page
 
