@@ -118,7 +118,8 @@ for arguments in "-u unix://:hunter2@$missing_socket k true" \
     check "dlock $arguments: fails" [ "$status" -ge 64 ]
     check "dlock $arguments: says why, without the password" eval 'says dlock: && hides'
 done
-start "$dlock" -u "unix://:@$socket?db=0" "$key" sleep 20
+# A process that has ended hides its arguments too, so the job must outlast the check.
+start "$dlock" -u "unix://:@$socket?db=0" "$key" sleep 600
 arguments_hide() {
     [ -n "$(guard)" ] && [ -n "$(command)" ] &&
         ! grep -q unix: "/proc/$running/cmdline" "/proc/$(guard)/cmdline"
