@@ -1,6 +1,6 @@
 /* Draws the results with gnuplot: a row of panels for each round trip, and a column for each
- * measure, or only one scenario as bars. It shows the scenarios that release the lock at once, where
- * libraries differ most. */
+ * measure, or only one scenario as bars. It shows the scenarios that release the lock at once,
+ * where libraries differ most. */
 #ifndef PEERS_CHART_H
 #define PEERS_CHART_H
 

@@ -313,7 +313,7 @@ broken() {
     check "$defect: the verdict says so" json verdict '"bad"'
     check "$defect: so does the picture" svg_has_the_verdict
     check "$defect: the picture names a violation" \
-        grep -qE '(The first|A later) violation: ' "$work/svg"
+        grep -qE '(The first|A) violation: ' "$work/svg"
     check "$defect: and marks it" svg_marks_what_it_names
     leaves_nothing "$defect"
 }
