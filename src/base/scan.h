@@ -238,3 +238,13 @@ static size_t dlocki_digits(int64_t number, char *to)
     memcpy(to, text + from, sizeof text - from);
     return sizeof text - from;
 }
+
+/* Finds the rest of the line after `name`. It is empty if the name is missing. */
+static dlocki_part dlocki_info_value(const char *info, const char *name)
+{
+    const char *at = strstr(info, name);
+    dlocki_part value;
+    value.from = at != NULL ? at + strlen(name) : "";
+    value.to = value.from + strcspn(value.from, "\r\n");
+    return value;
+}

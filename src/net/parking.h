@@ -102,6 +102,41 @@ static void dlocki_parked_remove(dlocki_parked *parked)
     dlocki_fork_fence();
 }
 
+/* None of the link's parked sockets will be resumed. */
+static void dlocki_parking_give_up(const dlocki_link *link)
+{
+    DLOCKI_EACH_PARKED (parked, link->node->factory) {
+        if (parked->link == link) {
+            parked->session.is_given_up = true;
+        }
+    }
+}
+
+/* --- outages */
+
+static void dlocki_outage_forget(dlocki_link *link)
+{
+    link->given_up = 0;
+    link->silence.redials = 0;
+    link->silence.replicas = 0;
+}
+
+/* The link has parked its socket. */
+static void dlocki_outage_note(dlocki_link *link)
+{
+    int64_t now = link->node->factory->now;
+    bool is_new_outage = now - link->parked_at >= DLOCKI_PARKED_MS;
+    if (is_new_outage) {
+        dlocki_outage_forget(link);
+    }
+    link->parked_at = now;
+
+    if (!link->silence.is_open) {
+        link->silence.is_open = true;
+        link->silence.began_at = link->session.silent_since;
+    }
+}
+
 /* --- closing them */
 
 /* An ask or a handshake that has yet to arrive must never do so. An ask that has arrived is
@@ -144,12 +179,13 @@ static void dlocki_parking_clear(const dlocki_link *link)
  * is not overloaded, and the fault of the old one has probably hit the inbox too. */
 static DLOCKI_ATTRIBUTE((cold)) void dlocki_parking_settle(dlocki_link *link)
 {
+    link->silence.is_open = false;
     dlocki_parking_clear(link);
     if (link->session.is_resumed) {
         return;
     }
 
-    link->given_up = 0;
+    dlocki_outage_forget(link);
     if (dlocki_is_command_link(link)) {
         dlocki_parking_clear(&link->node->inbox);
     }
@@ -229,8 +265,5 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_socket_park(dlocki_link *link)
     dlocki_fork_fence();
     parked->link = link;
     factory->parked_count++;
-
-    bool is_new_outage = factory->now - link->parked_at >= DLOCKI_PARKED_MS;
-    link->given_up = is_new_outage ? 0 : link->given_up;
-    link->parked_at = factory->now;
+    dlocki_outage_note(link);
 }

@@ -64,7 +64,7 @@ TEST(after_a_restart_a_holder_waits_for_one_handshake_at_a_time)
 
     run(LONG_LEASE);
     assert_true(dlock_is_acquired(&holder->lock));
-    assert_int_equal(the_dear.handshakes, 2);
+    assert_int_equal(the_dear.handshakes, 3);   /* one is the redial after so long a silence */
     scene_end();
 }
 
@@ -538,7 +538,8 @@ TEST(the_sockets_of_old_addresses_make_room_for_a_new_handshake)
     run(STALL);
 
     works_again(factory, "k");
-    assert_int_equal(the_dear.handshakes, 1);
+    assert_int_equal(seen_count(DLOCKI_COMMAND_ROLE), 1);   /* so it was resumed */
+    assert_int_equal(the_dear.handshakes, 2);               /* and the long silence costs one */
     scene_end();
 }
 

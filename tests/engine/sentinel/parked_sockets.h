@@ -72,3 +72,35 @@ TEST(a_handshake_outlives_a_false_announcement)
     assert_true(dlock_is_acquired(&holder->lock));
     crowd_close(&the_crowd);
 }
+
+/* The address may be a service, which has meanwhile left a sentinel that hung with its master. */
+TEST(the_only_sentinel_of_a_url_is_dialled_again_after_a_stall)
+{
+    struct crowd *crowd = begin();
+    the_world.url = "redis+sentinel://s0/led";
+    crowd_join(crowd, &fake_kernel, NULL);
+    made_dear(crowd->factories[1]);
+
+    sentinel(0)->stopped = true;
+    struct call *call = crowd_acquire(crowd, 1, "k", &waits);
+    crowd_run(crowd, 3000);
+    assert_int_equal(sentinel(0)->connects, 1);
+
+    sentinel(0)->stopped = false;
+    crowd_run(crowd, 3000);
+    assert_true(dlock_is_acquired(&call->lock));
+    assert_int_equal(sentinel(0)->connects, 2);
+    crowd_close(crowd);
+}
+
+TEST(a_master_that_the_sentinels_name_again_gets_no_new_handshake)
+{
+    struct call *holder = dear_holder(30000);
+    world_switches(&the_world)->replicas = 1;
+    world_fault(&the_world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = 3000;
+    crowd_run(&the_crowd, 30000);
+
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_int_equal(the_dear.handshakes, 0);
+    crowd_close(&the_crowd);
+}

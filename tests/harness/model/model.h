@@ -148,6 +148,7 @@ struct model_switches {
     bool out_of_memory;             /* SET ZADD ZINCRBY, but behind a script's first write  */
     bool read_only;                 /* it is a replica: nothing that writes                 */
     bool writable;                  /* unless it has replica-read-only no                   */
+    bool had_replicas;              /* INFO shows a backlog, even without `replicas`        */
     bool no_publish;                /* the right to the command PUBLISH                     */
     bool no_pubsub;                 /* PUBSUB                                               */
     bool no_subscribe;              /* SUBSCRIBE                                            */

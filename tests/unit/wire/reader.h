@@ -416,13 +416,13 @@ TEST(a_long_text_is_cut)
     assert_int_equal(is.kind, REPLY);
     assert_int_equal(is.reply.type, REDIS_REPLY_STRING);
     assert_int_equal(strlen(is.reply.text), sizeof is.reply.text - 1);
-    for (i = 286; i <= 289; i++) {   /* around the length of what is kept */
+    for (i = 382; i <= 385; i++) {   /* around the length of what is kept */
         memset(bytes, 'z', i + 1);
         bytes[0] = '-';
         memcpy(bytes + i + 1, "\r\n", 2);
         is = read_whole(bytes, i + 3);
         assert_int_equal(is.kind, REPLY);
-        assert_int_equal(strlen(is.reply.text), i < 287 ? i : 287);
+        assert_int_equal(strlen(is.reply.text), i < 383 ? i : 383);
     }
     free(bytes);
 }

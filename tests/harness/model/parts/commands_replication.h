@@ -30,9 +30,10 @@ static void run_info(struct call *call)
     }
     if (wants_section(call, "replication")) {
         (void)snprintf(text + length, sizeof text - (size_t)length,
-                       "%s# Replication\r\nrole:%s\r\nconnected_slaves:%d\r\n",
+                       "%s# Replication\r\nrole:%s\r\nconnected_slaves:%d\r\n"
+                       "repl_backlog_active:%d\r\n",
                        length > 0 ? "\r\n" : "", switches->read_only ? "slave" : "master",
-                       switches->replicas);
+                       switches->replicas, switches->replicas > 0 || switches->had_replicas);
     }
     put_text(call->out, text);
 }
