@@ -3,7 +3,11 @@
  * Processes that are started from one snapshot have the same id, and so the same channel. A server
  * would take the dead waiter of one for a live one of another. Nothing tells a process that it is a
  * copy, but it cannot keep the connections of the original. So the id is replaced at the first
- * call, and after it has lost a server, as soon as no lock and no ticket has the old one. */
+ * call, and after it has lost a server, as soon as no lock and no ticket has the old one.
+ *
+ * A parked socket is not lost yet, and only the original can get an answer on it. Acknowledged bytes
+ * prove less, because a proxy may be part of the snapshot. So after such a timeout the id is
+ * replaced if any link dials before that socket has answered. */
 #pragma once
 #include "base/config.h"
 #include "machine/phases.h"

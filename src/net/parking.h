@@ -71,12 +71,18 @@ static void dlocki_session_owe(dlocki_link *link)
     }
 }
 
+/* Has this inbox been silent since only a new socket helped its command link? */
+static bool dlocki_inbox_seems_dead(const dlocki_link *link)
+{
+    return link->is_inbox && dlocki_is_up(link) && link->heard_at <= link->node->link.cured_at;
+}
+
 /* Decides whether the end of this connection parks its socket. */
 static bool dlocki_parking_plan(dlocki_link *link)
 {
     const dlock_factory *factory = link->node->factory;
     link->parks = dlocki_is_dear(link) && !dlocki_is_doomed(link) && dlocki_link_is_at_rest(link) &&
-                  !dlocki_path_is_dead(factory, link->fd);
+                  !dlocki_path_is_dead(factory, link->fd) && !dlocki_inbox_seems_dead(link);
     return link->parks;
 }
 
@@ -175,22 +181,6 @@ static void dlocki_parking_clear(const dlocki_link *link)
     }
 }
 
-/* The link works, so its other sockets are needless. If a new socket has worked at once, the server
- * is not overloaded, and the fault of the old one has probably hit the inbox too. */
-static DLOCKI_ATTRIBUTE((cold)) void dlocki_parking_settle(dlocki_link *link)
-{
-    link->silence.is_open = false;
-    dlocki_parking_clear(link);
-    if (link->session.is_resumed) {
-        return;
-    }
-
-    dlocki_outage_forget(link);
-    if (dlocki_is_command_link(link)) {
-        dlocki_parking_clear(&link->node->inbox);
-    }
-}
-
 static DLOCKI_ATTRIBUTE((cold)) void dlocki_parking_expire(dlock_factory *factory)
 {
     DLOCKI_EACH_PARKED (parked, factory) {
@@ -259,6 +249,7 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_socket_park(dlocki_link *link)
     parked->tls = link->tls;
     parked->session = link->session;
     parked->session.has_asks = link->session.has_asks || link->aborts;
+    dlocki_session_check(&parked->session);
 
     link->fd = -1;
     link->tls = NULL;

@@ -2,17 +2,8 @@
  *
  * A new connection cannot help if the server is slow. It can if a proxy has lost its server, or has
  * forgotten the connection, and the two look the same. So a link does give a silent socket up, but
- * it waits longer each time. With the default timeouts:
- *
- *   what needs the link                  the 1st socket   2nd    3rd    4th    later ones
- *   a lease in its last 3.5 s, a close   at once, and so are all others
- *   a call that is short of time         at once          5 s    10 s   20 s   30 s
- *   anything else                        after 20 s       30 s   30 s   30 s   30 s
- *     if the socket had served locks     after 5 s
- *
- * The first row ends with the lease. So the longer an outage lasts, the less work is abandoned. A
- * socket that answers late shows that the server is slow, and counts as the first. The count starts
- * again when a new socket works at once, or after 30 s without a timeout. */
+ * it waits longer each time: the longer an outage lasts, the less work is abandoned. The outage ends
+ * when a new socket works at once, or after 30 s without a timeout. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -22,8 +13,35 @@
 #include "factory/lists.h"
 #include "net/link_state.h"
 
-/* The rows of that table, from the last to the first. */
-enum dlocki_haste { DLOCKI_HASTE_NONE, DLOCKI_HASTE_CALL, DLOCKI_HASTE_LAST_CHANCE };
+/* What needs the link. The most urgent one counts. */
+enum dlocki_haste {
+    DLOCKI_HASTE_NONE,
+    DLOCKI_HASTE_PROVEN,        /* none either, but the socket had served locks               */
+    DLOCKI_HASTE_CALL,          /* a call that is short of time                               */
+    DLOCKI_HASTE_LAST_CHANCE,   /* a close, or a lease near its end: by default, within 3.5 s */
+    DLOCKI_HASTE_COUNT
+};
+
+enum { DLOCKI_PATIENCE_STEPS = 5 };
+
+/* A socket that has been silent for this long is given up. */
+static const int32_t dlocki_patience_ms[DLOCKI_HASTE_COUNT][DLOCKI_PATIENCE_STEPS] = {
+    /* clang-format off */
+    /*                 1st    2nd    3rd    4th    later sockets */
+    /* NONE        */ {20000, 30000, 30000, 30000, 30000},
+    /* PROVEN      */ {5000,  30000, 30000, 30000, 30000},
+    /* CALL        */ {0,     5000,  10000, 20000, 30000},
+    /* LAST_CHANCE */ {0,     0,     0,     0,     0},
+    /* clang-format on */
+};
+
+/* The server is known to be slow, so the link skips the table's first column. */
+static void dlocki_patience_raise(dlocki_link *link)
+{
+    if (link->given_up == 0) {
+        link->given_up = 1;
+    }
+}
 
 /* With less time than this, a later dial may be too late for a reply. */
 static int64_t dlocki_last_chance_ms(const dlock_factory *factory)
@@ -133,16 +151,9 @@ static int dlocki_link_haste(const dlocki_link *link)
 
 static bool dlocki_patience_is_over(const dlocki_link *link, int haste)
 {
-    int step = link->given_up;
-    if (haste == DLOCKI_HASTE_NONE) {
-        step += step == 0 && link->session.was_proven ? 1 : 3;
-    }
-    if (haste == DLOCKI_HASTE_LAST_CHANCE || step == 0) {
-        return true;
-    }
-
+    int least = link->session.was_proven ? DLOCKI_HASTE_PROVEN : DLOCKI_HASTE_NONE;
     int64_t silent_ms = link->node->factory->now - link->session.silent_since;
-    return silent_ms >= dlocki_backoff_ms(DLOCKI_PATIENCE_MS, DLOCKI_PARKED_MS, step);
+    return silent_ms >= dlocki_patience_ms[dlocki_most(haste, least)][link->given_up];
 }
 
 /* Has a call begun since the command link resumed its socket, and would it have dialled? */

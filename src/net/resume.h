@@ -104,13 +104,14 @@ static int dlocki_session_advance(dlocki_link *link)
     return shaken == 0 && link->session.is_resumed ? dlocki_late_replies_skip(link) : shaken;
 }
 
-/* The server owes nothing now. If it was late, net/patience.h counts this socket as the first. */
+/* The server owes nothing now. */
 static void dlocki_session_catch_up(dlocki_link *link)
 {
     link->session.has_asks = false;
     dlocki_late_reader_close(link);
-    if (link->session.is_resumed && link->given_up == 0) {
-        link->given_up = 1;
+    if (link->session.is_resumed) {
+        link->may_be_copy = false;
+        dlocki_patience_raise(link);
     }
 }
 
@@ -131,7 +132,7 @@ static void dlocki_socket_give_up(dlocki_link *link)
     link->session.is_given_up = true;
     link->parks = link->session.has_asks;
     dlocki_link_hang_up(link);
-    link->given_up += link->given_up < DLOCKI_PARKED_MAX;
+    link->given_up += link->given_up < DLOCKI_PATIENCE_STEPS - 1;
 }
 
 /* Gives a link that is down its parked socket for this address. False: it needs a new one. */
@@ -164,6 +165,18 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_socket_resume(dlocki_link *link,
     return true;
 }
 
+/* --- the inbox */
+
+/* A new command socket has worked at once. So the server is not overloaded, and the fault of the
+ * old socket has probably hit the inbox too. */
+static void dlocki_silent_inbox_end(dlocki_link *inbox)
+{
+    dlocki_parking_clear(inbox);
+    if (dlocki_is_catching_up(inbox)) {
+        dlocki_link_hang_up(inbox);
+    }
+}
+
 /* Ends a subscription that the server may still have on a parked or resumed socket. A socket that
  * has sent no greeting has none, and keeps its handshake. */
 static DLOCKI_ATTRIBUTE((cold)) void dlocki_old_subscription_end(dlocki_link *inbox)
@@ -176,5 +189,37 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_old_subscription_end(dlocki_link *in
 
     if (inbox->session.worth == DLOCKI_WORTH_LOGGED_IN && !dlocki_is_up(inbox)) {
         dlocki_link_hang_up(inbox);
+    }
+}
+
+/* Could the server hand a lock to a waiter that has left? An ask that has timed out needs no such
+ * care if its undo follows it, unless the waiter had a place before. */
+static bool dlocki_owes_for_waiter(const dlocki_node *node)
+{
+    DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
+        bool may_have_ticket = debt->release.letter != 0;
+        if (may_have_ticket && (debt->release.crowded || !debt->follows_ask)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* --- the end of a silence */
+
+/* The link works, so its other sockets are needless. */
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_parking_settle(dlocki_link *link)
+{
+    bool was_silent = link->silence.is_open;
+    link->silence.is_open = false;
+    dlocki_parking_clear(link);
+    if (link->session.is_resumed) {
+        return;
+    }
+
+    dlocki_outage_forget(link);
+    link->cured_at = was_silent ? link->node->factory->now : link->cured_at;
+    if (dlocki_is_command_link(link)) {
+        dlocki_silent_inbox_end(&link->node->inbox);
     }
 }

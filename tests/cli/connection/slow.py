@@ -2,10 +2,10 @@
 
     slow.py SOCKET SERVER_SOCKET
 
-It also prints a TCP port that accepts connections, and never replies.
+It also prints a TCP port that accepts connections, and never replies. For each of those
+connections it prints a line to the standard error.
 """
 import asyncio
-import socket
 import sys
 
 listen_path, server_path = sys.argv[1:]
@@ -22,11 +22,16 @@ async def serve(from_client, to_client):
                          return_exceptions=True)
 
 
+async def ignore(from_client, to_client):
+    print("ignored a connection", file=sys.stderr, flush=True)
+    await from_client.read()
+
+
 async def main():
     server = await asyncio.start_unix_server(serve, listen_path)
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        print(silent.getsockname()[1], flush=True)
-        await server.serve_forever()
+    silent = await asyncio.start_server(ignore, "127.0.0.1", 0)
+    print(silent.sockets[0].getsockname()[1], flush=True)
+    await server.serve_forever()
 
 
 asyncio.run(main())

@@ -117,7 +117,7 @@ check 'late in a quorum: the same' survives both -u "$quorum"
 redis acl setuser app on '>hunter2' '~*' '&*' +@all >/dev/null
 check 'late at the login: the same' survives login -u "unix://app:hunter2@$socket?db=1"
 
-python3 tests/cli/connection/slow.py "$work/slow.sock" "$socket" >"$work/port" 2>/dev/null &
+python3 tests/cli/connection/slow.py "$work/slow.sock" "$socket" >"$work/port" 2>"$work/ignored" &
 children="$children $!"
 printf 'EVAL -LOADING please wait\r\n' >"$work/rules"
 python3 tests/cli/connection/front.py "$work/front.sock" "$socket" "$work/rules" 2>/dev/null &
@@ -134,6 +134,8 @@ client slow -u "unix://$work/slow.sock" --keep 600 -w 10m
 client tls -v -u "rediss://127.0.0.1:$(cat "$work/port")" --insecure
 check 'a TLS handshake that stalls counts as late' has_said tls '10s for the server'
 check 'every reply is late: the job runs' eval 'holds slow && leaves slow'
+check 'a retry keeps its first handshake' \
+    eval 'exits tls 69 && [ "$(grep -c "^ignored" "$work/ignored")" -le 2 ]'
 
 check 'a server that stays late: status 69' eval 'exits stalled 69 && says "in time"'
 check 'a server that stays late: it had 10 s' \

@@ -173,6 +173,102 @@ TEST(fail_open_does_not_wait_for_a_parked_socket)
     scene_end();
 }
 
+TEST(an_attempt_whose_steps_are_slow_only_in_sum_counts_as_late)
+{
+    dlock_factory *factory = dear_begin(NULL);
+    the_world.latency_ms = TIMEOUT / 2 - SETTLE;
+    server_restarts(&the_world);   /* a missing script costs one more round trip */
+    attempt_fails(factory);
+
+    assert_int_equal(factory->parked_count, 0);
+    assert_true(factory->saw_delay);
+    world_close(&the_world, factory);
+}
+
+/* --- the inbox */
+
+#define BUSY_CALLER (&(dlock_options){.expiry_ms = LEASE, .wait_ms = 5000, .auto_renew = true})
+
+/* Both connections work, and the link is used to a pause. */
+static dlock_factory *subscribed(void)
+{
+    dlock_factory *factory = connected();
+    for (int i = 0; i < 2; i++) {
+        crowd_release(holder_in(0, BUSY_CALLER));
+        run(STALL);
+    }
+    the_dear.handshakes = 0;
+    return factory;
+}
+
+TEST(a_timeout_keeps_the_inbox)
+{
+    for (int gives_up = 0; gives_up < 2; gives_up++) {
+        subscribed();
+        server_stalls(2 * TIMEOUT);
+        struct call *call = ask_for(0, BUSY_CALLER);
+        run(TIMEOUT + SETTLE);
+        if (gives_up) {
+            dlock_cancel(&call->lock);
+        }
+        run(STALL);
+
+        assert_true(dlock_is_acquired(gives_up ? &holder_in(0, BUSY_CALLER)->lock : &call->lock));
+        run(SETTLE);
+        assert_int_equal(world_inbox_count(&the_world), 1);
+        assert_int_equal(the_dear.handshakes, 0);
+        scene_end();
+    }
+}
+
+/* The inbox awaits a late reply, or it is silent only after the other link has a new socket. */
+TEST(a_dead_inbox_is_replaced_with_its_command_link)
+{
+    for (int pings_at_once = 0; pings_at_once < 2; pings_at_once++) {
+        dlock_factory *factory = connected();
+        crowd_take(&the_crowd, 0, "leader",
+                   &(dlock_options){.expiry_ms = AGES, .auto_renew = true});
+        the_crowd.meddled = true;
+        ghost_hold(&the_world, "k", AGES);
+        run(pings_at_once ? 4 * STALL : SETTLE);
+        proxy_swallows(0);
+        if (!pings_at_once) {
+            attempt_fails(factory);
+            works_again(factory, "other");
+        }
+
+        struct call *waiter = ask_for(0, PATIENT);
+        run(STALL);
+        ghost_release(&the_world);
+        assert_succeeds(SETTLE, waiter);
+        assert_int_not_equal(factory->node.subscription, 0);
+        scene_end();
+    }
+}
+
+TEST(a_message_under_the_old_subscription_is_no_protocol_error)
+{
+    dlock_factory *factory = connected();
+    ghost_hold(&the_world, "k", AGES);
+    struct call *waiter = start(PATIENT);
+    struct fault *late = world_fault(&the_world, FAULT_DELAY, DLOCKI_COMMAND_PING);
+    late->side = ON_INBOX;
+    late->delay_ms = TIMEOUT + PAUSE;
+
+    const dlocki_link *inbox = &factory->node.inbox;
+    for (int ms = 0; !inbox->session.is_resumed || inbox->state != DLOCKI_LINK_OPEN; ms++) {
+        assert_true(ms < 2 * STALL);
+        run(1);
+    }
+    ghost_release(&the_world);
+
+    assert_succeeds(SETTLE, waiter);
+    run(STALL);
+    assert_int_equal(world_inbox_count(&the_world), 1);
+    assert_int_equal(the_dear.handshakes, 1);
+    scene_end();
+}
+
 /* --- late replies */
 
 TEST(a_late_grant_is_undone_and_answers_no_later_call)

@@ -1,11 +1,13 @@
 /* Several processes are started from one snapshot of a process that has opened its factory. Up to
  * the snapshot they get the same random bytes, and so have the same memory. */
 #include "tests/engine/names/pods.h"
+#include "tests/harness/scripted/dear.h"
 
 enum { COPIES = 3, ID = 16 };
 
-/* What the factory had done before the snapshot, and what became of its connections. */
-enum past { NOTHING, FAILED, WORKED_THEN_CLOSED, WORKED_THEN_SILENT, PASTS };
+/* What the factory had done before the snapshot, and what became of its connections. A sidecar
+ * is a proxy inside the snapshot, which goes on acknowledging the bytes of TLS connections. */
+enum past { NOTHING, FAILED, WORKED_THEN_CLOSED, WORKED_THEN_SILENT, WORKED_WITH_SIDECAR, PASTS };
 
 #define QUEUES (&(dlock_options){.expiry_ms = LEASE, .wait_ms = 20000, .auto_renew = true})
 
@@ -28,12 +30,19 @@ static void copies_begin(int past)
     const uint64_t snapshot = the_world.seed;
     for (int i = 0; i < COPIES; i++) {
         the_world.seed = snapshot;
-        join(NULL, NULL);
+        dlock_factory *factory = join(NULL, NULL);
+        if (past == WORKED_WITH_SIDECAR) {
+            made_dear(factory);
+        }
         original_runs(i, past);
         assert_string_equal(the_crowd.factories[i]->id, the_crowd.factories[0]->id);
     }
 
-    world_cut(&the_world, ANY_SIDE, NULL);
+    if (past == WORKED_WITH_SIDECAR) {
+        proxy_swallows(0);
+    } else {
+        world_cut(&the_world, ANY_SIDE, NULL);
+    }
     for (int i = 0; i < the_world.socket_count && past == WORKED_THEN_SILENT; i++) {
         the_world.sockets[i].eof_at = DLOCKI_NEVER;
     }
@@ -206,6 +215,24 @@ TEST(one_closed_connection_of_two_changes_no_id)
         assert_int_equal(world_inbox_count(&the_world), side == ON_COMMANDS);
         scene_end();
     }
+}
+
+/* Only the original can continue a TLS connection. */
+TEST(a_late_reply_shows_that_this_is_no_copy)
+{
+    char before[ID + 1];
+    char after[ID + 1];
+    made_dear(crowd_begin(1, LATENCY)->factories[0]);
+    id_of_next_lock("k", before);
+    server_stalls(2000);
+    ask_for(0, ONCE);
+    run(4000);
+
+    crowd_release(holder_in(0, RENEWED));   /* this dials an inbox */
+    run(SETTLE);
+    id_of_next_lock("k", after);
+    assert_string_equal(after, before);
+    scene_end();
 }
 
 /* The listing finds a holder by the id in the name of its connection. */
