@@ -120,11 +120,29 @@ static void dlocki_parking_give_up(const dlocki_link *link)
 
 /* --- outages */
 
+static void dlocki_redials_forget(dlocki_silence *silence)
+{
+    silence->redials = 0;
+    silence->replicas = 0;
+    silence->skips_info = false;
+}
+
 static void dlocki_outage_forget(dlocki_link *link)
 {
     link->given_up = 0;
-    link->silence.redials = 0;
-    link->silence.replicas = 0;
+    dlocki_redials_forget(&link->silence);
+}
+
+static void dlocki_silence_begin(dlocki_link *link)
+{
+    dlocki_silence *silence = &link->silence;
+    bool had_recovered = link->worked_at - silence->ended_at >= DLOCKI_RECOVERED_MS;
+    if (had_recovered && link->session.was_proven) {
+        dlocki_redials_forget(silence);
+    }
+
+    silence->is_open = true;
+    silence->began_at = link->session.silent_since;
 }
 
 /* The link has parked its socket. */
@@ -138,8 +156,7 @@ static void dlocki_outage_note(dlocki_link *link)
     link->parked_at = now;
 
     if (!link->silence.is_open) {
-        link->silence.is_open = true;
-        link->silence.began_at = link->session.silent_since;
+        dlocki_silence_begin(link);
     }
 }
 

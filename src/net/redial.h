@@ -7,7 +7,7 @@
  * master that has just woken still lists the one that has left.
  *
  * The handshakes of many such clients cause the next silence. So with each redial a link tolerates
- * a longer one, until the outage ends as in net/patience.h. */
+ * a longer one, until a socket has worked for 3 s, or the outage ends as in net/patience.h. */
 #pragma once
 #include "base/config.h"
 #include "base/scan.h"
@@ -54,9 +54,10 @@ static bool dlocki_redial_is_undecided(const dlocki_link *link)
     return link->session.is_resumed && link->silence.is_open && dlocki_relies_on_address(link);
 }
 
+/* Some proxies hang up on INFO. The greeting of a quorum has that command anyway. */
 static bool dlocki_can_ask_for_replicas(const dlocki_link *link)
 {
-    return dlocki_is_command_link(link) && !link->info_unsafe;
+    return link->node->topology->greet != NULL || !(link->info_unsafe || link->silence.skips_info);
 }
 
 /* A master keeps its backlog for an hour after its last replica has left. */
@@ -87,6 +88,7 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_redial_decide(dlocki_link *link, int
                    silent_ms >= dlocki_redial_after_ms[risk][silence->redials];
 
     silence->is_open = false;
+    silence->ended_at = link->node->factory->now;
     silence->redials += redials;
     dlocki_parking_give_up(link);
     return redials;

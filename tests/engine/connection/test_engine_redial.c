@@ -171,6 +171,40 @@ TEST(a_redial_that_works_at_once_ends_the_outage)
     service_end();
 }
 
+TEST(a_slow_redial_that_then_works_for_three_seconds_ends_the_outage)
+{
+    dlock_factory *factory = service_begin(DENIES_INFO);
+    crowd_acquire(&the_crowd, 0, "first", POLLS);
+    hang(STALL);
+    assert_true(wakes_until_redial());
+    hang(STALL);
+    several_continue(OLD);
+    for (int i = 0; i < 10; i++) {
+        run(500);
+        works_again(factory, "other");
+    }
+
+    struct call *call = ask_for(0, POLLS);
+    hang(STALL);
+    fail_over();
+    assert_waits_at_new_master(call);
+    service_end();
+}
+
+TEST(a_proxy_that_hangs_up_on_info_is_asked_once_in_an_outage)
+{
+    service_begin(NEVER_HAD_ONE);
+    several_fault(OLD, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_ROLE)->times = 0;
+    struct call *call = ask_for(0, POLLS);
+    for (int i = 0; i <= 2; i++) {
+        hang(STALL);
+        assert_int_equal(wakes_until_redial(), i < 2);
+    }
+
+    assert_true(dlock_is_acquired(&call->lock));
+    service_end();
+}
+
 TEST(an_outage_has_at_most_five_redials)
 {
     service_begin(HAS_ONE);
@@ -194,8 +228,27 @@ TEST(a_redial_resumes_no_socket_at_another_address_of_the_balancer)
     assert_int_equal(the_dear.handshakes, 2);
 
     fail_over();
+    several_stop(NEW);   /* so the redial goes on to the second address */
+    several_continue(OLD);
+    assert_false(within(STALL, call));
+    several_continue(NEW);
     assert_waits_at_new_master(call);
     service_end();
+}
+
+static void ticket_replicate(void)
+{
+    const struct model_member *ticket = world_ticket(on(OLD), "k", 1);
+    char score[32];
+    (void)snprintf(score, sizeof score, "%.0f", ticket->score);
+
+    static struct model_client replication;
+    struct model_reply reply = {NULL, 0, 0};
+    const char *words[] = {"ZADD", "{k}:queue", score, ticket->bytes};
+    size_t lengths[] = {4, strlen(words[1]), strlen(score), ticket->length};
+    model_execute(on(NEW)->model, &replication, 4, words, lengths, server_now_us(&the_world),
+                  &reply);
+    free(reply.bytes);
 }
 
 /* The inbox has not timed out, and gets the message while the ask is on its way. */
@@ -207,6 +260,7 @@ TEST(a_hand_off_of_the_old_master_is_confirmed_at_the_new_one)
     run(2 * SETTLE);
 
     fail_over();
+    ticket_replicate();
     several_cut(OLD, ON_COMMANDS);
     several_fault(NEW, FAULT_DELAY, ASK)->delay_ms = 2 * SETTLE;
     while (several_seen(NEW, ASK) == 0) {
