@@ -1,5 +1,5 @@
-/* One holder, waiter or caller. It has its own factory, as a separate program would. Times are
- * those of site_now(). */
+/* One client of any kind. It has its own factory, as a separate program would. Times are those
+ * of site_now(). */
 #ifndef CLIENT_H
 #define CLIENT_H
 
@@ -27,6 +27,7 @@ struct client {
     bool last_acquire_won;
     unsigned command_links;       /* a bit for each server to which one is connected */
     unsigned inbox_links;
+    struct call *holds;           /* of a busy client, which does not use `lock` and `key` */
 };
 
 /* Acquires the key that all waiters want, for longer than a row lasts. Complains on failure. */
@@ -39,7 +40,7 @@ bool client_open(struct client *client, int number, const struct row *row,
 /* Call this when the factory's descriptor is readable. */
 void client_process(struct client *client);
 
-/* Starts the next acquire, if it is due. */
+/* Starts the acquires and releases that are due. */
 void client_tick(struct client *client, int64_t now);
 
 #endif /* CLIENT_H */

@@ -88,7 +88,7 @@ static void serve(const struct crowd *crowd, const struct servers *servers, int 
 /* A server inherits the limit, and needs fewer descriptors than a process of clients. */
 bool crowd_fits(const struct row *row)
 {
-    int sockets = 2 * (row->setup == SINGLE ? 1 : MASTERS);
+    int sockets = 2 * (has_plain_url(row->setup) ? 1 : MASTERS);
     int needed =
         row->clients * (FACTORY_DESCRIPTORS + sockets) / CROWD_PROCESSES + SPARE_DESCRIPTORS;
 

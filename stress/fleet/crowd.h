@@ -28,8 +28,8 @@ bool crowd_runs(struct crowd *crowd);
 /* Sets the counts of lost locks and failed calls to zero. */
 void crowd_reset(struct crowd *crowd);
 
-/* Fills in `lost`, `failed` and `back`. A holder or a caller is back only if a server has granted
- * or renewed its lock after the time `since`. */
+/* Fills in `lost`, `failed` and `back`. Except for waiters, a client is back only if a server has
+ * granted or renewed its lock after the time `since`. */
 void crowd_count(const struct crowd *crowd, int64_t since, struct result *result);
 
 #endif /* CROWD_H */

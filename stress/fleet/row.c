@@ -2,13 +2,19 @@
 
 #include <stdio.h>
 
-const char *const kind_names[] = {"holders", "waiters", "callers", NULL};
-const char *const setup_names[] = {"single", "sentinel", "cluster", "quorum", NULL};
+const char *const kind_names[] = {"holders", "waiters", "callers", "busy", NULL};
+const char *const setup_names[] = {"single", "replica", "sentinel", "cluster", "quorum", NULL};
 const char *const outage_names[] = {"restart", "stall", NULL};
+
+bool has_plain_url(enum topology setup)
+{
+    return setup == SINGLE || setup == REPLICA;
+}
 
 static bool is_overload(const struct row *row)
 {
-    return row->clients > USUAL_CLIENTS || row->lease_s < USUAL_LEASE_S;
+    int usual_clients = row->kind == BUSY ? USUAL_BUSY_CLIENTS : USUAL_CLIENTS;
+    return row->clients > usual_clients || row->lease_s < USUAL_LEASE_S;
 }
 
 int row_limit_s(const struct row *row)
@@ -19,21 +25,35 @@ int row_limit_s(const struct row *row)
     if (row->kind == HOLDERS) {
         return row->lease_s + 10;   /* by then each lock has been renewed or lost */
     }
-    return row->outage == RESTART ? 30 : 15;
+    if (row->outage == STALL) {
+        return 15;
+    }
+    return row->kind == BUSY ? 60 : 30;
+}
+
+static bool wastes_too_much(const struct row *row, int wasted)
+{
+    switch (row->setup) {
+    case SINGLE:
+        return wasted >= row->clients;
+    case REPLICA:
+        /* The replica may have taken over, so a client replaces a socket that has timed out. */
+        return wasted > 2 * row->clients;
+    default:
+        return false;   /* a client also connects to ask the other servers for a new master */
+    }
 }
 
 const char *row_miss(const struct row *row, const struct result *result)
 {
-    if (!is_overload(row) && result->lost > 0) {
+    bool is_strict = !is_overload(row) && row->kind != BUSY;
+    if (is_strict && result->lost > 0) {
         return "lost";
     }
     if (result->back_ms < 0) {
         return "late";
     }
-
-    /* With several servers, a client also connects to ask them for a new master. */
-    bool limits_waste = !is_overload(row) && row->setup == SINGLE;
-    if (limits_waste && result->wasted >= row->clients) {
+    if (is_strict && wastes_too_much(row, result->wasted)) {
         return "wasted";
     }
     return NULL;

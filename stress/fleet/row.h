@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-enum kind { HOLDERS, WAITERS, CALLERS };
-enum topology { SINGLE, SENTINEL, CLUSTER, QUORUM };
+enum kind { HOLDERS, WAITERS, CALLERS, BUSY };
+enum topology { SINGLE, REPLICA, SENTINEL, CLUSTER, QUORUM };
 enum outage { RESTART, STALL };
 
 /* In the order of these enums. Each list ends with NULL. */
@@ -14,7 +14,7 @@ extern const char *const setup_names[];
 extern const char *const outage_names[];
 
 /* With more clients or shorter leases, a fleet only has to come back. */
-enum { USUAL_CLIENTS = 2000, USUAL_LEASE_S = 30 };
+enum { USUAL_CLIENTS = 2000, USUAL_BUSY_CLIENTS = 3000, USUAL_LEASE_S = 30 };
 
 struct row {
     int clients;
@@ -34,6 +34,9 @@ struct result {
     int handshakes;
     int wasted;
 };
+
+/* Do the clients know of only one server? */
+bool has_plain_url(enum topology setup);
 
 /* The time after the fault within which all clients must be back. */
 int row_limit_s(const struct row *row);

@@ -7,6 +7,8 @@
 /* Sentinel's own default. With the harness's, a stall would cause a failover. */
 enum { DOWN_AFTER_MS = 30000 };
 
+enum { SYNC_MS = 30000 };
+
 static bool open_sentinel(struct servers *servers)
 {
     struct fleet *sentinel = &servers->sentinel;
@@ -21,13 +23,29 @@ static bool open_sentinel(struct servers *servers)
     return fleet_open(sentinel, &plan);
 }
 
+/* Makes the second of two servers a replica, and takes it out of the URL. */
+static bool attach_replica(struct nodes *nodes)
+{
+    nodes_url_of(nodes, 0, nodes->url);
+    if (!nodes_ask(nodes, 1, NULL, 0, "REPLICAOF 127.0.0.1 %d", nodes->members[0].port)) {
+        return false;
+    }
+
+    for (int64_t end = site_now() + SYNC_MS; site_now() < end; site_rest()) {
+        if (nodes_replica(nodes, 0) >= 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool open_nodes(struct servers *servers, enum topology setup)
 {
     struct nodes *nodes = &servers->nodes;
     servers->url = nodes->url;
     servers->authority = nodes->authority;
     servers->masters = nodes->members;
-    servers->master_count = setup == SINGLE ? 1 : MASTERS;
+    servers->master_count = has_plain_url(setup) ? 1 : MASTERS;
     servers->why = nodes->why;
 
     static const char *const *under[MASTERS];
@@ -38,10 +56,13 @@ static bool open_nodes(struct servers *servers, enum topology setup)
     struct nodes_plan plan = {.tls = true, .rsa = true, .durable = true, .under = under};
     if (setup == CLUSTER) {
         plan.masters = servers->master_count;
+    } else if (setup == REPLICA) {
+        plan.servers = 2;
+        plan.settings = "repl-diskless-sync-delay 0";
     } else {
         plan.servers = servers->master_count;
     }
-    return nodes_open(nodes, &plan);
+    return nodes_open(nodes, &plan) && (setup != REPLICA || attach_replica(nodes));
 }
 
 bool servers_open(struct servers *servers, enum topology setup)

@@ -9,15 +9,18 @@ static const char usage[] =
     "\n"
     "Connects a fleet of clients to private TLS servers, and then restarts all\n"
     "masters with their data, or stalls them for 3 s. Prints a row for each fleet and\n"
-    "fault. The table has 16 rows, and takes about 10 minutes on an idle machine.\n"
+    "fault. The table has 20 rows, and takes about 14 minutes on an idle machine.\n"
     "\n"
     "Any of these options replaces the table's fleets with one of your own:\n"
     "  --clients N        1 to 4500 (default: 500)\n"
     "  --kind KIND        holders: each renews its own lock (the default)\n"
     "                     waiters: all wait for one lock\n"
     "                     callers: each acquires and releases about every 5 s\n"
+    "                     busy: each starts a call about every 2 s, which waits up to\n"
+    "                     5 s and holds for 50 ms; there is one key for 5 clients\n"
     "  --lease SECONDS    1 to 30 (default: 30)\n"
-    "  --setup NAME       single (the default), sentinel, cluster or quorum\n"
+    "  --setup NAME       single (the default), replica (one server with a replica),\n"
+    "                     sentinel, cluster or quorum\n"
     "\n"
     "Other options:\n"
     "  --fault NAME       restart or stall (default: both, one after the other)\n"
@@ -28,8 +31,9 @@ static const char usage[] =
     "A row misses its target for one of these reasons:\n"
     "  lost     a lock was lost\n"
     "  late     not all clients were back within the row's limit\n"
-    "  wasted   the clients of a single server wasted one handshake each, or more\n"
-    "With over 2000 clients, or leases under 30 s, only \"late\" applies.\n"
+    "  wasted   the clients of a single server wasted one handshake each, or more;\n"
+    "           if it has a replica, more than two each\n"
+    "With busy clients, over 2000 clients, or leases under 30 s, only \"late\" applies.\n"
     "\n"
     "Exit status:\n"
     "  0        all rows met their targets\n"
@@ -44,6 +48,8 @@ static const struct row fleets[ROWS_MAX / 2] = {
     {USUAL_CLIENTS, HOLDERS, USUAL_LEASE_S, .setup = SINGLE},
     {USUAL_CLIENTS, WAITERS, USUAL_LEASE_S, .setup = SINGLE},
     {USUAL_CLIENTS, CALLERS, USUAL_LEASE_S, .setup = SINGLE},
+    {USUAL_BUSY_CLIENTS, BUSY, USUAL_LEASE_S, .setup = SINGLE},
+    {USUAL_CLIENTS, HOLDERS, USUAL_LEASE_S, .setup = REPLICA},
     {4000, HOLDERS, USUAL_LEASE_S, .setup = SINGLE},
     {1000, HOLDERS, 6, .setup = SINGLE},
     {500, HOLDERS, USUAL_LEASE_S, .setup = SENTINEL},

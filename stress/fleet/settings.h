@@ -4,7 +4,7 @@
 
 #include "stress/fleet/row.h"
 
-enum { ROWS_MAX = 16 };
+enum { ROWS_MAX = 20 };
 
 struct table {
     struct row rows[ROWS_MAX];

@@ -1,5 +1,6 @@
 #include "stress/fleet/trial.h"
 
+#include "stress/fleet/busy.h"
 #include "stress/fleet/crowd.h"
 #include "stress/shared/program/program.h"
 #include "stress/shared/workers/crew.h"
@@ -38,11 +39,12 @@ static void show_progress(struct trial *trial)
     }
     trial->shown_at = now;
 
+    const char *clients = trial->row->kind == BUSY ? "busy clients" : kind_names[trial->row->kind];
     clear_progress();
     fprintf(stderr, "%s, %d s: %d of %d %s %s; %d handshakes%s", trial->title,
-            (int)((now - trial->began_at) / 1000), trial->result.back, trial->row->clients,
-            kind_names[trial->row->kind], trial->fault_ended_at != 0 ? "are back" : "are connected",
-            trial->result.handshakes, terminal ? "\r" : "\n");
+            (int)((now - trial->began_at) / 1000), trial->result.back, trial->row->clients, clients,
+            trial->fault_ended_at != 0 ? "are back" : "are connected", trial->result.handshakes,
+            terminal ? "\r" : "\n");
 }
 
 static int open_connections(const struct meter *meter)
@@ -167,12 +169,20 @@ static bool look_until_renewal(struct trial *trial)
     return false;
 }
 
+static int warm_up_ms(enum kind kind)
+{
+    if (kind == BUSY) {
+        return BUSY_PAUSE_MAX_MS;
+    }
+    return kind == CALLERS ? CALL_EVERY_MS / 2 : 0;
+}
+
 /* A stall tests nothing unless requests meet it. So it begins when the first holder is about to
  * renew, or when the callers have reached their usual pace. */
 static bool look_until_fault(struct trial *trial)
 {
     const struct row *row = trial->row;
-    int rest_ms = row->kind == CALLERS ? CALL_EVERY_MS / 2 + REST_MS : REST_MS;
+    int rest_ms = warm_up_ms(row->kind) + REST_MS;
     bool needs_renewal = row->kind == HOLDERS && row->outage == STALL;
     return look_until(trial, site_now() + rest_ms) && (!needs_renewal || look_until_renewal(trial));
 }
@@ -218,13 +228,39 @@ static bool watch_recovery(struct trial *trial)
     return false;
 }
 
+/* Busy clients are back from their last failed call on. That is certain only when each has acquired
+ * again, and the calls that were waiting then have ended. */
+static bool watch_failures_end(struct trial *trial)
+{
+    struct result *result = &trial->result;
+    int64_t failed_at = trial->fault_ended_at;
+    result->back_ms = -1;
+
+    for (int failed = result->failed; look(trial); failed = result->failed) {
+        failed_at = result->failed > failed ? site_now() : failed_at;
+        int failing_ms = (int)(failed_at - trial->fault_ended_at);
+        int64_t steady_ms = site_now() - failed_at - BUSY_WAIT_MS;
+
+        bool is_late = failing_ms > row_limit_s(trial->row) * 1000;
+        bool has_stuck_call = steady_ms > BUSY_PAUSE_MAX_MS + STEADY_MS;
+        if (is_late || has_stuck_call) {
+            return true;
+        }
+        if (result->back == trial->row->clients && steady_ms >= STEADY_MS) {
+            result->back_ms = failing_ms;
+            return true;
+        }
+    }
+    return false;
+}
+
 int trial_run(const struct row *row, const char *title, struct meter *meter, struct result *result)
 {
     struct trial trial = {.row = row, .title = title, .meter = meter, .began_at = site_now()};
     trial.shown_at = trial.began_at;
 
     bool is_measured = start_servers(&trial) && start_clients(&trial) && cause_fault(&trial) &&
-                       watch_recovery(&trial);
+                       (row->kind == BUSY ? watch_failures_end(&trial) : watch_recovery(&trial));
     *result = trial.result;
 
     crowd_close(&trial.crowd);

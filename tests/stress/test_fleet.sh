@@ -1,5 +1,5 @@
 #!/bin/sh
-# stress/fleet: its usage, its clean-up, and one small fleet that must recover.
+# stress/fleet: its usage, its clean-up, and small fleets that must recover.
 #
 #     sh tests/stress/test_fleet.sh build/debug/fleet
 #
@@ -28,7 +28,7 @@ refuses() {
 }
 
 refuses 'no clients' '--clients takes a number from 1' "$fleet" --clients 0
-refuses 'an unknown kind' 'holders, waiters or callers, not "x"' "$fleet" --kind x
+refuses 'an unknown kind' 'holders, waiters, callers or busy, not "x"' "$fleet" --kind x
 refuses 'an unknown set-up' 'cluster or quorum, not "x"' "$fleet" --setup x
 refuses 'an unknown fault' 'restart or stall, not "x"' "$fleet" --fault x
 refuses 'too few descriptors' 'the limit is 256; raise it' prlimit --nofile=256 "$fleet"
@@ -45,6 +45,11 @@ ends_early "$fleet" --clients 2
 
 # --------------------------------------------------------------------------- a fleet that recovers
 
+# This fleet mostly sleeps too, so it runs beside the next one.
+TMPDIR=$work timeout 180 "$fleet" --clients 10 --kind busy --setup replica --fault restart \
+    >"$work/busy" 2>&1 &
+busy=$!
+
 # One handshake for each client keeps the server busy for 3 s, which is twice the timeout for
 # connecting. Clients that give up and connect again never recover. The server sleeps for that
 # time, so the machine's speed hardly matters, and the leases leave over 15 s to spare.
@@ -56,7 +61,13 @@ check 'a small fleet: shows its progress' says ' of 30 holders are '
 
 needed=$(awk '$6 == "restart" { print $13 - $14 }' "$out")
 check 'a small fleet: needs two handshakes for each holder' is "$needed" 60
-leaves_nothing 'a small fleet'
+
+wait "$busy"
+status=$?
+cp "$work/busy" "$out"
+check 'busy clients and a replica: status 0' is "$status" 0
+check 'busy clients and a replica: survive a restart' grep -q ' busy .* replica .* met$' "$out"
+leaves_nothing 'small fleets'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
