@@ -24,6 +24,9 @@ void announce(void)
     if (settings.quorum > 0) {
         fprintf(out, " --quorum %" PRId64, settings.quorum);
     }
+    if (settings.tls) {
+        (void)fputs(" --tls", out);
+    }
     if (settings.holders != NULL) {
         fprintf(out, " --holders %s", settings.holders);
     }
@@ -203,6 +206,7 @@ int say_verdict(void)
         .fenced_ledger = ledgers[1],
         .lost_acquires = run.history.lost_acquires,
         .lost_releases = run.history.lost_releases,
+        .resumed_sockets = run.history.resumed_sockets,
         .stall_state = run.history.stall_state,
     };
     if (!reach_verdict(&history, &verdict)) {

@@ -19,6 +19,7 @@ struct run {
     struct work work;
     struct crew crew;
     struct server server;
+    struct site site;       /* with --tls: the certificates and the port of `server` */
     struct fleet fleet;
     struct nodes nodes;
     struct clocks clocks;

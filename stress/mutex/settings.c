@@ -24,6 +24,8 @@ static const char usage[] =
     "                   and inject faults into them\n"
     "  --cluster        the same with a cluster of three masters and three replicas\n"
     "  --quorum N       the same with N independent servers, 2 to 9\n"
+    "  --tls            use TLS on private servers; needs openssl. proxy-delay then\n"
+    "                   also exceeds the timeout, so that sockets are used again.\n"
     "  --replicas N     N replicas must confirm each lock; all replicas are 2 with\n"
     "                   --sentinel, and 1 with --cluster\n"
     "  --holders LIST   share the locks: a limit from 1 to 64, \"shared\" for readers,\n"
@@ -64,6 +66,7 @@ static const struct setting options[] = {
     {"sentinel", .given = &settings.sentinel},
     {"cluster", .given = &settings.cluster},
     {"quorum", .number = &settings.quorum, 2, 9},
+    {"tls", .given = &settings.tls},
     {"replicas", .number = &settings.replicas, 0, 64},
     {"holders", .text = &settings.holders},
     {"processes", .number = &settings.processes, 1, PROCESSES_MAX},
@@ -124,6 +127,10 @@ bool read_settings(int argc, char **argv, int *status)
     }
     if (settings.quorum > 0 && settings.holders != NULL) {
         complain("--holders does not work with --quorum: a lock on a quorum has one holder");
+        return false;
+    }
+    if (settings.tls && settings.url != NULL) {
+        complain("--tls is for private servers; with --url, use a rediss:// URL");
         return false;
     }
     if (settings.fail_fast && settings.url != NULL) {

@@ -23,6 +23,7 @@ struct settings {
     int64_t quorum;
     bool sentinel;
     bool cluster;
+    bool tls;
     bool demo;
     bool fail_fast;
     bool require_exercised;

@@ -10,6 +10,7 @@
 #include "stress/shared/servers/link.h"
 #include "stress/shared/workers/counter.h"
 #include "stress/shared/workers/sweep.h"
+#include "tests/harness/servers/servers.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -91,23 +92,67 @@ static bool prepare_clocks(void)
     return true;
 }
 
+/* With --tls, `authority` is the file of the certificate that has signed those of the servers. */
+static void use_private_url(const char *url, const char *authority)
+{
+    static char secure_url[NODES_URL_MAX + 4 * MEMBER_PATH_MAX];
+    run.work.url = url;
+    if (!settings.tls) {
+        return;
+    }
+
+    char separator = strchr(url, '?') != NULL ? '&' : '?';
+    int length = snprintf(secure_url, sizeof secure_url, "%s%ctls_ca_file=", url, separator);
+    path_encode(authority, secure_url + length);
+    run.work.url = secure_url;
+    (void)link_prepare_tls(secure_url);
+}
+
+/* This function and the next return NULL, or why they have failed. */
+static const char *open_tls_server(void)
+{
+    static char why[MEMBER_WHY_MAX];
+    char authority[MEMBER_PATH_MAX];
+    struct member reserved = {0};
+    if (!site_open(&run.site, &reserved, 1, why) ||
+        !site_secure(&run.site, false, authority, why)) {
+        return why;
+    }
+
+    if (!server_open_tls(&run.server, run.clocks.under[0], reserved.port, run.site.directory)) {
+        return run.server.why;
+    }
+    use_private_url(run.server.url, authority);
+    return NULL;
+}
+
+static const char *open_private_servers(void)
+{
+    if (settings.sentinel) {
+        const struct fleet_plan plan = {.tls = settings.tls, .under = run.clocks.under[0]};
+        bool opened = fleet_open(&run.fleet, &plan);
+        use_private_url(run.fleet.url, run.fleet.authority);
+        return opened ? NULL : run.fleet.why;
+    }
+
+    if (run.origin >= ORIGIN_CLUSTER) {
+        bool opened = strike_open_nodes(&run.nodes, (int)settings.quorum, settings.expiry_ms,
+                                        &run.clocks, settings.tls);
+        use_private_url(run.nodes.url, run.nodes.authority);
+        return opened ? NULL : run.nodes.why;
+    }
+
+    if (settings.tls) {
+        return open_tls_server();
+    }
+    run.work.url = run.server.url;
+    return server_open_under(&run.server, run.clocks.under[0]) ? NULL : run.server.why;
+}
+
 static bool prepare_server(void)
 {
-    const char *why = NULL;
     run.work.url = settings.url;
-    if (settings.sentinel) {
-        const struct fleet_plan plan = {.under = run.clocks.under[0]};
-        why = fleet_open(&run.fleet, &plan) ? NULL : run.fleet.why;
-        run.work.url = run.fleet.url;
-    } else if (run.origin >= ORIGIN_CLUSTER) {
-        bool opened =
-            strike_open_nodes(&run.nodes, (int)settings.quorum, settings.expiry_ms, &run.clocks);
-        why = opened ? NULL : run.nodes.why;
-        run.work.url = run.nodes.url;
-    } else if (settings.url == NULL) {
-        why = server_open_under(&run.server, run.clocks.under[0]) ? NULL : run.server.why;
-        run.work.url = run.server.url;
-    }
+    const char *why = settings.url == NULL ? open_private_servers() : NULL;
     if (why == NULL && !guest_await_quorum(run.work.url, is_interrupted)) {
         why = "interrupted before the run began";
     }
@@ -274,7 +319,7 @@ bool prepare(void)
     run.replicated = (settings.sentinel && settings.replicas >= FLEET_SERVERS - 1) ||
                      (settings.cluster && settings.replicas >= CLUSTER_REPLICAS);
     run.work.hold_us = settings.hold_us;
-    run.work.traits = traits_of_servers() | traits_of_locks();
+    run.work.traits = traits_of_servers() | traits_of_locks() | (settings.tls ? TRAIT_TLS : 0);
     run.work.mixed = !settings.demo;
     run.work.plain = settings.demo;
     run.work.seed = (uint64_t)settings.seed;
@@ -350,6 +395,7 @@ void tidy_up(void)
         link_each_url(settings.url, remove_keys);
     }
     server_close(&run.server);
+    site_close(&run.site, NULL, 0);
     fleet_close(&run.fleet);
     nodes_close(&run.nodes);
     clocks_close(&run.clocks);

@@ -35,6 +35,19 @@ with_tls() {
     } | "$program" "$@" >"$work/$name.url"
 }
 
+# No process is stopped here, so each one that meets a long delay does time out.
+resume_sockets() {
+    for seconds in 8 20 60; do
+        timeout 240 "$mutex" --tls --faults proxy-delay --processes 8 --keys 4 --hold-us 20000 \
+            --seconds $seconds --json "$work/tls.json" >"$work/tls" 2>&1
+        echo $? >"$work/tls.status"
+        grep -q '^verdict: good' "$work/tls" || break
+        ! has_resumed || break
+    done
+}
+has_resumed() { grep -q '"resumed_socket": [1-9]' "$work/tls.json"; }
+
+resume_sockets &
 provoke server &
 provoke sentinel --sentinel --holders 2 &
 provoke cluster --cluster --holders 2,shared &
@@ -48,6 +61,14 @@ for name in server sentinel cluster quorum tls-sentinel tls-cluster; do
     check "$name: status 0" is "$(cat "$work/$name.status")" 0
     check "$name: all situations" eval 'says exercised && ! says "NOT exercised"'
 done
+
+cp "$work/tls" "$out"
+check '--tls: status 0' is "$(cat "$work/tls.status")" 0
+check '--tls: sockets are used again after a timeout' has_resumed
+
+run 10 "$mutex" --tls --url "unix://$work/none"
+check '--tls with --url: status 2' is "$status" 2
+check '--tls with --url: says why' says '--tls is for private servers'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

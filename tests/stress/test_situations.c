@@ -207,6 +207,17 @@ TEST(an_invalid_reply_is_a_violation_only_on_private_servers)
     assert_bad(FINDING_GARBLED, 1);
 }
 
+TEST(an_invalid_reply_is_a_violation_although_the_call_goes_on)
+{
+    clear(1, 1);
+    paper.history.traits = TRAIT_PRIVATE | TRAIT_TLS;
+    hold(0, 10, 20, 30, 1);
+    write_note(0, NOTE_ASKED, 0, 100);
+    write_note(0, NOTE_GARBLED, 0, 110)->code = DLOCK_PROTOCOL;
+    write_note(0, NOTE_REFUSED, 0, 120)->code = DLOCK_BUSY;
+    assert_bad(FINDING_GARBLED, 1);
+}
+
 static void enter_without_fence(int64_t until)
 {
     clear(2, 1);

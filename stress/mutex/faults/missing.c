@@ -47,7 +47,9 @@ void missing_update(struct missing *missing, const struct nemesis_options *optio
     *missing = (struct missing){0};
     for (int situation = 0; situation < SITUATION_FIRST_STRIKE; situation++) {
         int fault = situation_fault(situation);
-        if (verdict.exercised[situation] == 0 && fault != FAULT_NONE && options->faults[fault]) {
+        bool is_missing =
+            verdict.exercised[situation] == 0 && situation_applies(history.traits, situation);
+        if (is_missing && fault != FAULT_NONE && options->faults[fault]) {
             missing->wanted[fault] = missing->any = true;
         }
     }

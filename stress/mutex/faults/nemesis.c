@@ -290,6 +290,7 @@ void nemesis_count(const struct nemesis *nemesis, struct history *history)
 {
     history->lost_acquires = proxy_lost(&nemesis->proxy, PROXY_GRANT);
     history->lost_releases = proxy_lost(&nemesis->proxy, PROXY_RELEASE);
+    history->resumed_sockets = proxy_resumed(&nemesis->proxy);
     history->stall_state = nemesis->stall.worst;
 }
 

@@ -63,7 +63,7 @@ static int64_t pause_us(const struct nemesis *nemesis, struct lane *lane, int64_
         return (between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) + nemesis->options.expiry_ms) * 1000;
     case LANE_SERVER:
     case LANE_PROXY:
-        return between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) * 1000 + RECOVERY * lasted;
+        return between(lane, PAUSE_MIN_MS, PAUSE_MAX_MS) * 1000 + RECOVERY * lasted + lane->lingers;
     case LANE_HOLDERS:
     case LANE_WAITERS:
     case LANE_REPLIES:

@@ -47,6 +47,9 @@ enum {
     SHORT_MS = 50,            /* what lasts, lasts so long at least                       */
     PROXY_MAX_MS = 1500,
     DELAY_MAX_US = 300000,
+    TIMED_OUT_MIN_US = 1400000,   /* with replicas, a client waits 1.25 s for a reply     */
+    TIMED_OUT_MAX_US = 2000000,
+    TIMING_OUT_MS = 600,      /* such delays begin for longer than a waiter sleeps        */
     DRIP_MAX_US = 2000,
     GRANT_MAX_US = 2000000,   /* the client has given up by then                          */
     LINK_MS = 5000,           /* a machine may be busy with others                          */

@@ -9,6 +9,15 @@ uint64_t struck_by_proxy(const struct nemesis *nemesis, const struct lane *lane)
                : proxy_struck(&nemesis->proxy, (enum proxy_fault)fault);
 }
 
+/* dlock keeps a TLS socket that has timed out, and must skip its late replies. Such delays take
+ * turns with short ones. */
+static bool exceeds_timeout(const struct nemesis *nemesis, const struct lane *lane)
+{
+    const struct work *work = nemesis->options.work;
+    bool has_tls = work != NULL && (work->traits & TRAIT_TLS) != 0;
+    return has_tls && lane->wanted == FAULT_PROXY_DELAY && nemesis->turns[lane->wanted] % 2 == 1;
+}
+
 bool proxy_begins(struct nemesis *nemesis, struct lane *lane)
 {
     static const int shares[] = {1000, 500, 200};
@@ -16,14 +25,22 @@ bool proxy_begins(struct nemesis *nemesis, struct lane *lane)
     order.share = shares[draw(&lane->dice, sizeof shares / sizeof *shares)];
     int64_t late_us = nemesis->options.expiry_ms * 600;
     order.fault = PROXY_DELAY + lane->wanted - FAULT_PROXY_DELAY;
-    if (order.fault == PROXY_DELAY) {
+    order.exceeds_timeout = exceeds_timeout(nemesis, lane);
+    if (order.exceeds_timeout) {
+        order.share = shares[0];
+        order.least_us = TIMED_OUT_MIN_US;
+        order.most_us = TIMED_OUT_MAX_US;
+    } else if (order.fault == PROXY_DELAY) {
         order.most_us = between(lane, 1000, late_us < DELAY_MAX_US ? late_us : DELAY_MAX_US);
         order.least_us = order.most_us / 10;
     } else if (order.fault == PROXY_DRIP) {
         order.most_us = between(lane, 0, DRIP_MAX_US);
     }
+
+    int64_t least_ms = order.exceeds_timeout ? TIMING_OUT_MS : SHORT_MS;
     lane->from = now_us();
-    lane->until = lane->from + mostly_short(lane, SHORT_MS, PROXY_MAX_MS) * 1000;
+    lane->until = lane->from + mostly_short(lane, least_ms, PROXY_MAX_MS) * 1000;
+    lane->lingers = order.exceeds_timeout ? order.most_us : 0;
     lane->active = true;
     lane->waits = false;
     lane->struck = struck_by_proxy(nemesis, lane);

@@ -28,15 +28,17 @@ static bool is_quorum(const struct nodes *nodes)
 /* Replicas may take over only during a fault. Otherwise a busy machine could cause a failover, and
  * lose locks, without the judge knowing of it. */
 bool strike_open_nodes(struct nodes *nodes, int servers, int64_t expiry_ms,
-                       const struct clocks *clocks)
+                       const struct clocks *clocks, bool tls)
 {
     const struct nodes_plan cluster = {.masters = CLUSTER_MASTERS,
                                        .replicas = CLUSTER_REPLICAS,
+                                       .tls = tls,
                                        .durable = true,
                                        .node_timeout_ms = NODE_TIMEOUT_MS,
                                        .settings = "cluster-replica-no-failover yes",
                                        .under = clocks->under};
-    const struct nodes_plan quorum = {.servers = servers, .durable = true, .under = clocks->under};
+    const struct nodes_plan quorum = {
+        .servers = servers, .tls = tls, .durable = true, .under = clocks->under};
     bool good = nodes_open(nodes, servers > 0 ? &quorum : &cluster);
     if (is_quorum(nodes)) {
         size_t length = strlen(nodes->url);

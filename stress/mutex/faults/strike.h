@@ -11,7 +11,7 @@ enum { CLUSTER_MASTERS = 3, CLUSTER_REPLICAS = 1 };
 
 /* Starts a cluster if `servers` is 0, and else a quorum. False: nodes->why. */
 bool strike_open_nodes(struct nodes *nodes, int servers, int64_t expiry_ms,
-                       const struct clocks *clocks);
+                       const struct clocks *clocks, bool tls);
 
 /* For how many microseconds a node that has just been started may take no part in locks. */
 int64_t strike_abstain_us(const struct nodes *nodes, int64_t expiry_ms);

@@ -33,6 +33,7 @@ enum note_kind {
     NOTE_UNCONFIRMED,   /* its lease began while too few servers could confirm it              */
     NOTE_DEGRADED,      /* fail_open applied, although the process saw no sign of an outage    */
     NOTE_STALE_EXTEND,  /* a server has run an extend for less than the holder relies on       */
+    NOTE_GARBLED,       /* dlock has closed a connection because of an invalid reply           */
     NOTE_DIED       /* the process ended, or was killed, then; noted by the parent; code: the
                        signal, 0 = none                                                        */
 };
@@ -217,7 +218,8 @@ enum trait {
     TRAIT_LONG_KEY = 1 << 9,    /* LONG_KEY has leases of LONG_LEASE_MS or more  */
     TRAIT_LIMITS = 1 << 10,     /* some requests accept one seat fewer           */
     TRAIT_AUDITS = 1 << 11,     /* holders check their leases on private servers */
-    TRAIT_STRAGGLERS = 1 << 12  /* see stress/mutex/monitor/stragglers.h                 */
+    TRAIT_STRAGGLERS = 1 << 12, /* see stress/mutex/monitor/stragglers.h         */
+    TRAIT_TLS = 1 << 13         /* private servers with TLS                      */
 };
 
 /* After a wait of 3 s, dlock hands a lease of more than 4 s over for only 2 s, and the waiter must
@@ -262,6 +264,7 @@ struct history {
     const uint64_t *fenced_ledger;
     uint64_t lost_acquires;             /* replies that the proxy has dropped or cut */
     uint64_t lost_releases;
+    uint64_t resumed_sockets;           /* used again after a delay beyond the timeout */
     const char *stall_state;            /* of the servers, in the longest stall; NULL = unknown */
 };
 

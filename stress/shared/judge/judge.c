@@ -143,6 +143,7 @@ bool judge(const struct history *history, struct verdict *verdict)
         verdict->exercised[SITUATION_OVERSTAY] = verdict->found[FINDING_OVERSTAY];
         verdict->exercised[SITUATION_LOST_ACQUIRE] = history->lost_acquires;
         verdict->exercised[SITUATION_LOST_RELEASE] = history->lost_releases;
+        verdict->exercised[SITUATION_RESUMED] = history->resumed_sockets;
         verdict->exercised[SITUATION_LOST_HAND_OFF] = verdict->faults[FAULT_LOSE_HAND_OFF];
         verdict->exercised[SITUATION_LATE_EXTEND] = verdict->faults[FAULT_DELAY_EXTEND];
     }

@@ -91,7 +91,7 @@ static void count_code(uint64_t *codes, int code)
 
 /* A private server runs dlock's scripts faithfully. So an invalid reply, such as a seat beyond the
  * limit, shows a broken script that only the client's own check has stopped. */
-static void judge_refusal(const struct reader *reader, const struct note *note)
+static void judge_error(const struct reader *reader, const struct note *note)
 {
     if (note->code == DLOCK_PROTOCOL && (reader->court->history->traits & TRAIT_PRIVATE) != 0) {
         find(reader->court, &(struct finding){.kind = FINDING_GARBLED,
@@ -124,8 +124,11 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_REFUSED:
         hold->over = note->at;
         count_code(court->verdict->refused, note->code);
-        judge_refusal(reader, note);
+        judge_error(reader, note);
         reader->hold = NULL;
+        return asking;
+    case NOTE_GARBLED:
+        judge_error(reader, note);
         return asking;
     case NOTE_RENEWED:
         hold->until = larger(hold->until, note->until);

@@ -54,6 +54,7 @@ enum finding_kind { FINDINGS(FINDING) FINDING_COUNT };
     X(LOST_RELEASE, "lost_release_reply", "the reply to a release was lost", LOSE_RELEASE, NONE) \
     X(LOST_HAND_OFF, "lost_hand_off", "a hand-off message was lost", LOSE_HAND_OFF, AUDITS) \
     X(LATE_EXTEND, "late_extend_reply", "the reply to an extend came late", DELAY_EXTEND, AUDITS) \
+    X(RESUMED, "resumed_socket", "a socket was used after a timeout", PROXY_DELAY, TLS) \
     X(STALE_EXTEND, "stale_extend", "a stale extend met a longer lease", NONE, AUDITS) \
     X(DEAD_WAITER, "dead_waiter", "a hand-off reached a dead waiter", KILL_WAITER, NONE) \
     X(LONG_WAIT, "long_wait", "a hand-off ended a wait of 3 s", NONE, LONG_KEY) \

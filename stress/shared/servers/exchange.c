@@ -120,8 +120,19 @@ void exchange_request(struct exchange *exchange, const char *bytes, size_t lengt
     follow(exchange, exchange->requests, bytes, length, note_request);
 }
 
+static bool begins_with_switch(const char *bytes, size_t length)
+{
+    static const char message[] = "*3\r\n$7\r\nmessage\r\n$14\r\n+switch-master\r\n";
+    return length >= strlen(message) && memcmp(bytes, message, strlen(message)) == 0;
+}
+
 void exchange_reply(struct exchange *exchange, const char *bytes, size_t length)
 {
+    if (exchange->fresh_bytes == 0) {
+        exchange->begins_with_switch = begins_with_switch(bytes, length);
+    }
+    exchange->fresh_bytes += length;
+
     follow(exchange, exchange->replies, bytes, length,
            exchange->is_subscriber ? note_message : note_reply);
 }

@@ -25,6 +25,8 @@ struct exchange {
     struct deed awaited[EXCHANGE_REQUESTS];   /* by number; a later request replaces an older one */
     struct deed last;             /* the latest one that the server has answered */
     struct deed news;             /* the latest reply that did something; the caller clears it */
+    size_t fresh_bytes;           /* from the server, since the caller has cleared this */
+    bool begins_with_switch;      /* those bytes begin with the message "+switch-master" */
     bool is_sentinel;
     bool is_subscriber;           /* it gets messages that are no replies, and runs no scripts */
 };

@@ -31,6 +31,7 @@ struct proxy_counts {
     _Atomic uint32_t connections;
     _Atomic uint64_t struck[PROXY_FAULTS];
     _Atomic uint64_t hits;
+    _Atomic uint64_t resumed;
     _Atomic uint64_t lost[PROXY_AIMS];
     _Atomic bool passed_late[PROXY_AIMS];
     _Atomic int64_t far_wait_us;
@@ -61,6 +62,7 @@ struct line {
     bool has_reply;
     int64_t waits_since;   /* for the first reply; 0 = that was delivered */
     uint64_t gated;        /* the number of the last request that met the closed gate */
+    int64_t overdue_at;    /* when a reply arrives that exceeds the timeout; 0 = none has */
 };
 
 static struct {
@@ -164,17 +166,10 @@ static bool meets_partition(struct pair *pair, struct stream *stream)
 }
 
 /* Bytes ahead of the message may announce the promotion, which must not be delayed. */
-static bool begins_with_switch(const struct stream *down)
-{
-    static const char message[] = "*3\r\n$7\r\nmessage\r\n$14\r\n+switch-master\r\n";
-    return down->length >= strlen(message) &&
-           memcmp(down->bytes + down->start, message, strlen(message)) == 0;
-}
-
 static bool delays_switch(struct pair *pair)
 {
     int64_t due = atomic_load(&self.counts->switches_due);
-    if (self.relay.now >= due || !begins_with_switch(&pair->down)) {
+    if (self.relay.now >= due || !line_of(pair)->exchange.begins_with_switch) {
         return false;
     }
 
@@ -265,9 +260,19 @@ static void on_open(void *owner, struct pair *pair)
     choose(pair);
 }
 
+/* A client that sends a request after such a reply has kept its socket through the timeout. */
+static void count_resumption(struct line *line)
+{
+    if (line->overdue_at != 0 && self.relay.now >= line->overdue_at) {
+        line->overdue_at = 0;
+        atomic_fetch_add(&self.counts->resumed, 1);
+    }
+}
+
 static void on_request(void *owner, struct pair *pair)
 {
     struct line *line = line_of(pair);
+    uint64_t asked_before = line->exchange.asked;
     (void)owner;
     if (!line->has_asked) {
         bridge_open(&line->bridge, pair);
@@ -277,6 +282,9 @@ static void on_request(void *owner, struct pair *pair)
         bridge_request(&line->bridge, pair, &line->exchange);
     } else {
         exchange_request(&line->exchange, pair->up.bytes + pair->up.start, pair->up.length);
+    }
+    if (line->exchange.asked > asked_before) {
+        count_resumption(line);
     }
     meet_gate(pair);
     (void)meets_partition(pair, &pair->up);
@@ -329,6 +337,18 @@ static void strike_aimed(struct pair *pair)
     }
 }
 
+/* A subscriber's message has no timeout, and a greeting may have a longer one. */
+static void hold_beyond_timeout(const struct pair *pair)
+{
+    struct line *line = line_of(pair);
+    line->held = true;
+
+    bool has_served_locks = line->exchange.last.aim != PROXY_ANY && !line->exchange.is_subscriber;
+    if (has_served_locks) {
+        line->overdue_at = pair->down.due;
+    }
+}
+
 /* What has just come from the server meets its fate. Returns whether its end is lost. */
 static bool strike(struct pair *pair)
 {
@@ -338,6 +358,9 @@ static bool strike(struct pair *pair)
     case PROXY_DELAY:
     case PROXY_DRIP:
         down->due = self.relay.now + span_us();
+        if (self.order.exceeds_timeout) {
+            hold_beyond_timeout(pair);
+        }
         break;
     case PROXY_CUT:
         if (down->length < 2) {
@@ -377,6 +400,7 @@ static void on_reply(void *owner, struct pair *pair)
     (void)owner;
     line->held = false;
     exchange->news.aim = PROXY_ANY;
+    exchange->fresh_bytes = 0;
     if (line->bridge.inner != NULL) {
         bridge_reply(&line->bridge, pair, exchange);
     } else {
@@ -629,6 +653,11 @@ uint64_t proxy_struck(const struct proxy *proxy, enum proxy_fault fault)
 uint64_t proxy_hits(const struct proxy *proxy)
 {
     return atomic_load(&proxy->counts->hits);
+}
+
+uint64_t proxy_resumed(const struct proxy *proxy)
+{
+    return proxy->counts != NULL ? atomic_load(&proxy->counts->resumed) : 0;
 }
 
 uint64_t proxy_lost(const struct proxy *proxy, enum proxy_aim aim)

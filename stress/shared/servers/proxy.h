@@ -48,6 +48,7 @@ struct proxy_order {
     int64_t least_us;
     int64_t most_us;
     uint64_t seed;      /* of which connections, of spans and of places      */
+    bool exceeds_timeout;   /* PROXY_DELAY does, and a later order does not shorten it */
 };
 
 struct proxy {
@@ -78,7 +79,7 @@ void proxy_set_far(struct proxy *proxy, int port);
 /* The longest time that a connection has waited for the first reply of that server. */
 int64_t proxy_far_wait_us(const struct proxy *proxy);
 
-/* For this time, "+switch-master" is held back, with all that follows it. Not with TLS. */
+/* For this time, "+switch-master" is held back, with all that follows it. */
 void proxy_delay_switches(struct proxy *proxy, int64_t span_us);
 
 /* Has that hit a message? */
@@ -118,6 +119,9 @@ uint64_t proxy_lost(const struct proxy *proxy, enum proxy_aim aim);
 /* Has such a request waited for PROXY_GATE_OPEN, succeeded, and got its reply without a fault?
  * PROXY_GATE_CLOSE resets this. */
 bool proxy_passed_late(const struct proxy *proxy, enum proxy_aim aim);
+
+/* How often a connection was used again after a delay with `exceeds_timeout`. */
+uint64_t proxy_resumed(const struct proxy *proxy);
 
 /* How many connections there are now. */
 uint32_t proxy_connections(const struct proxy *proxy);

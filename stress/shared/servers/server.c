@@ -20,11 +20,31 @@ void scratch_close(const char *directory)
     tempdir_remove(directory);
 }
 
+struct tls_arguments {
+    const char *first;   /* NULL without TLS, which ends the server's arguments there */
+    char port[16];
+    char certificate[SERVER_PATH_MAX];
+    char key[SERVER_PATH_MAX];
+};
+
+static struct tls_arguments tls_arguments_of(const struct server *server)
+{
+    struct tls_arguments tls = {0};
+    if (server->tls_port != 0) {
+        tls.first = "--tls-port";
+        snprintf(tls.port, sizeof tls.port, "%d", server->tls_port);
+        snprintf(tls.certificate, sizeof tls.certificate, "%s/crt", server->certificates);
+        snprintf(tls.key, sizeof tls.key, "%s/key", server->certificates);
+    }
+    return tls;
+}
+
 /* The server writes each command to its file before it replies, so SIGKILL loses nothing that it
  * acknowledged. That needs no fsync: the kernel keeps what was written. */
 bool server_begin(struct server *server)
 {
     char port[16];
+    struct tls_arguments tls = tls_arguments_of(server);
     /* Only a server in a network namespace starts with a port. A test may give one to the others
      * later, and they have no password. */
     bool is_remote = server->port != 0;
@@ -34,7 +54,9 @@ bool server_begin(struct server *server)
         "--protected-mode", "no",
         "--unixsocket", server->socket, "--unixsocketperm", "700", "--save", "",
         "--appendonly", "yes", "--appendfsync", "no", "--auto-aof-rewrite-min-size", "8mb",
-        "--dir", server->directory, NULL};
+        "--dir", server->directory,
+        tls.first, tls.port, "--tls-cert-file", tls.certificate, "--tls-key-file", tls.key,
+        "--tls-auth-clients", "no", NULL};
     /* clang-format on */
     snprintf(port, sizeof port, "%d", server->port);
     server->pid = redis_start(server->directory, server->under, arguments);
@@ -91,6 +113,15 @@ bool server_open_under(struct server *server, const char *const *under)
 {
     *server = (struct server){.under = under};
     return server_launch(server);
+}
+
+bool server_open_tls(struct server *server, const char *const *under, int port,
+                     const char *certificates)
+{
+    *server = (struct server){.under = under, .tls_port = port, .certificates = certificates};
+    bool answers = server_launch(server);
+    snprintf(server->url, sizeof server->url, "rediss://127.0.0.1:%d", port);
+    return answers;
 }
 
 void server_crash(struct server *server)

@@ -12,11 +12,13 @@ struct server {
     pid_t pid;                            /* 0 = does not run                                   */
     char directory[SERVER_PATH_MAX];      /* "" = there is none                                 */
     char socket[SERVER_PATH_MAX];
-    char url[3 * SERVER_PATH_MAX];        /* unix://...                                         */
+    char url[3 * SERVER_PATH_MAX];        /* unix:// or rediss://                               */
     char why[SERVER_PATH_MAX];            /* the last thing that failed                         */
     int probe;                            /* the connection of server_answers; 0 = none         */
     int port;                             /* of the network of who starts it; 0 = none          */
     const char *const *under;             /* a command that runs it, such as env; NULL = none   */
+    int tls_port;                         /* of 127.0.0.1; 0 = none                             */
+    const char *certificates;             /* with it: a directory with the files crt and key    */
 };
 
 /* Makes the directory in TMPDIR and starts a server that keeps on disk all that it acknowledged;
@@ -29,6 +31,10 @@ bool server_open_at(struct server *server, int port);
 
 /* The same as server_open, under a command. The list ends with NULL and must outlive the server. */
 bool server_open_under(struct server *server, const char *const *under);
+
+/* The same, and its URL names a TLS port. `certificates` must outlive the server. */
+bool server_open_tls(struct server *server, const char *const *under, int port,
+                     const char *certificates);
 
 /* Ends what runs and removes what was made. All zero is nothing. */
 void server_close(struct server *server);

@@ -24,7 +24,8 @@ TEST(test_nonsense_is_not_judged)
     assert_false(judge(&paper.history, &paper.verdict));
     for (int kind = -1; kind <= NOTE_DIED; kind++) {
         bool inside = kind == NOTE_RENEWED || (kind >= NOTE_WROTE && kind <= NOTE_LEAVING) ||
-                      (kind >= NOTE_CLASH && kind != NOTE_DEGRADED) || kind == NOTE_ASKED;
+                      (kind >= NOTE_CLASH && kind != NOTE_DEGRADED && kind != NOTE_GARBLED) ||
+                      kind == NOTE_ASKED;
         clear(1, 2);
         enter(0, 0, 10, 20, 30, 1);
         write_note(0, kind, 0, 40);
