@@ -5,9 +5,9 @@
  * copy, but it cannot keep the connections of the original. So the id is replaced at the first
  * call, and after it has lost a server, as soon as no lock and no ticket has the old one.
  *
- * A parked socket is not lost yet, and only the original can get an answer on it. Acknowledged bytes
- * prove less, because a proxy may be part of the snapshot. So after such a timeout the id is
- * replaced if any link dials before that socket has answered. */
+ * A timeout that parks its socket fits a copy too, because the proxy that acknowledges its bytes
+ * may be part of the snapshot. But it fits an overloaded server better. So the id then stays until
+ * a new command socket answers without a timeout, or the inbox needs a new socket anyway. */
 #pragma once
 #include "base/config.h"
 #include "machine/phases.h"
@@ -17,6 +17,11 @@
 #include "net/link_state.h"
 #include "net/resume.h"
 #include "net/failure.h"
+
+static void dlocki_suspect_id_expire(dlock_factory *factory)
+{
+    factory->id_is_due = factory->id_is_due || factory->id_is_suspect;
+}
 
 /* May a server store something with the factory's id for this pending call? */
 static bool dlocki_call_needs_id(const dlocki_record *lock)
@@ -66,6 +71,7 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_id_replace(dlock_factory *factory)
         return;
     }
     factory->id_is_due = false;
+    factory->id_is_suspect = false;
 
     DLOCKI_EACH_LOCK (lock, _in_phase, factory->handles.pending.first) {
         if (DLOCKI_ACQUIRES(lock->_phase) && lock->_owner[0] != 0) {

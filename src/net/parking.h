@@ -137,7 +137,7 @@ static void dlocki_silence_begin(dlocki_link *link)
 {
     dlocki_silence *silence = &link->silence;
     bool had_recovered = link->worked_at - silence->ended_at >= DLOCKI_RECOVERED_MS;
-    if (had_recovered && link->session.was_proven) {
+    if (had_recovered) {
         dlocki_redials_forget(silence);
     }
 

@@ -35,12 +35,13 @@ static const int32_t dlocki_patience_ms[DLOCKI_HASTE_COUNT][DLOCKI_PATIENCE_STEP
     /* clang-format on */
 };
 
-/* The server is known to be slow, so the link skips the table's first column. */
-static void dlocki_patience_raise(dlocki_link *link)
+/* How slow the server is known to be, as the number of columns that the link then skips. One that
+ * is busy with handshakes completes many more before it replies on a new socket. */
+enum dlocki_slowness { DLOCKI_SLOW_TO_REPLY = 1, DLOCKI_SLOW_TO_ACCEPT = 2 };
+
+static void dlocki_patience_raise(dlocki_link *link, int slowness)
 {
-    if (link->given_up == 0) {
-        link->given_up = 1;
-    }
+    link->given_up = (int)dlocki_most(link->given_up, slowness);
 }
 
 /* With less time than this, a later dial may be too late for a reply. */

@@ -19,6 +19,7 @@
 /* What the server's reply to INFO replication says about a failover. */
 enum dlocki_failover_risk {
     DLOCKI_RISK_LOW,       /* it has had no replica, so only a server without its data can follow */
+    DLOCKI_RISK_BUSY,      /* the same, and it seems to be busy with handshakes, and not to hang  */
     DLOCKI_RISK_UNKNOWN,   /* it has or had replicas, or does not say                             */
     DLOCKI_RISK_HIGH,      /* it has lost a replica since its last reply in this outage           */
     DLOCKI_RISKS
@@ -31,6 +32,7 @@ static const int32_t dlocki_redial_after_ms[DLOCKI_RISKS][DLOCKI_REDIALS_MAX] = 
     /* clang-format off */
     /*             1st    2nd    3rd    4th    5th redial */
     /* LOW     */ {10000, 40000, 40000, 40000, 40000},
+    /* BUSY    */ {40000, 40000, 40000, 40000, 40000},
     /* UNKNOWN */ {0,     5000,  10000, 20000, 40000},
     /* HIGH    */ {0,     0,     0,     0,     0},
     /* clang-format on */
@@ -60,6 +62,26 @@ static bool dlocki_can_ask_for_replicas(const dlocki_link *link)
     return link->node->topology->greet != NULL || !(link->info_unsafe || link->silence.skips_info);
 }
 
+/* The other end has closed the connection. A server that hangs does not do that, and one that
+ * closes idle connections spares those in use. */
+static void dlocki_restart_note(dlocki_link *link)
+{
+    int64_t now = link->node->factory->now;
+    if (dlocki_is_proven(link) && now - link->worked_at <= DLOCKI_RESTART_MS) {
+        link->silence.busy_until = dlocki_plus(now, DLOCKI_RESTART_MS);
+    }
+}
+
+/* A late reply has come. A busy server may send several before one to INFO is in time. */
+static void dlocki_late_reply_note(dlocki_link *link)
+{
+    dlocki_silence *silence = &link->silence;
+    int64_t silent_ms = link->node->factory->now - silence->began_at;
+    if (silent_ms < dlocki_redial_after_ms[DLOCKI_RISK_LOW][0]) {
+        silence->busy_until = dlocki_most(silence->busy_until, silence->began_at + 1);
+    }
+}
+
 /* A master keeps its backlog for an hour after its last replica has left. */
 static int dlocki_failover_risk_read(dlocki_silence *silence, const char *info)
 {
@@ -75,7 +97,8 @@ static int dlocki_failover_risk_read(dlocki_silence *silence, const char *info)
     }
 
     bool has_had_none = replicas == 0 && strstr(info, "\nrepl_backlog_active:0") != NULL;
-    return has_had_none ? DLOCKI_RISK_LOW : DLOCKI_RISK_UNKNOWN;
+    int low = silence->began_at < silence->busy_until ? DLOCKI_RISK_BUSY : DLOCKI_RISK_LOW;
+    return has_had_none ? low : DLOCKI_RISK_UNKNOWN;
 }
 
 /* Ends the link's silence. True: the caller must close the socket, and dial again. The link's other

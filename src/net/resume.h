@@ -8,6 +8,7 @@
 #include "net/link_state.h"
 #include "net/parking.h"
 #include "net/patience.h"
+#include "net/redial.h"
 #include "net/link.h"
 
 /* --- catching up. These return 0 when they are done, EAGAIN, or the errno of a failure. */
@@ -36,6 +37,9 @@ static int dlocki_session_shake(dlocki_link *link)
     if (shaken == 0) {
         dlocki_worth_raise(link, DLOCKI_WORTH_SECURE);
     }
+    if (shaken == 0 && link->session.is_resumed) {
+        dlocki_patience_raise(link, DLOCKI_SLOW_TO_ACCEPT);
+    }
     return shaken;
 }
 
@@ -46,6 +50,8 @@ static bool dlocki_late_reply_count(dlocki_link *link)
     if (link->purpose->is_message != NULL && link->purpose->is_message(&link->reply)) {
         return true;
     }
+
+    dlocki_late_reply_note(link);
 
     bool is_login = session->late_logins > 0;
     session->late_logins -= is_login;
@@ -110,8 +116,7 @@ static void dlocki_session_catch_up(dlocki_link *link)
     link->session.has_asks = false;
     dlocki_late_reader_close(link);
     if (link->session.is_resumed) {
-        link->may_be_copy = false;
-        dlocki_patience_raise(link);
+        dlocki_patience_raise(link, DLOCKI_SLOW_TO_REPLY);
     }
 }
 
@@ -135,6 +140,21 @@ static void dlocki_socket_give_up(dlocki_link *link)
     link->given_up += link->given_up < DLOCKI_PATIENCE_STEPS - 1;
 }
 
+/* Has a socket that was given up answered after all? It is never used again, so its bytes need no
+ * decrypting. */
+static bool dlocki_old_socket_answers(const dlocki_link *link, const dlocki_address *address)
+{
+    dlock_factory *factory = link->node->factory;
+    DLOCKI_EACH_PARKED (parked, factory) {
+        if (parked->link == link && parked->session.is_given_up &&
+            dlocki_is_address(&parked->address, address) &&
+            (factory->kernel->receive)(factory->context, parked->fd, factory->in, 1) > 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Gives a link that is down its parked socket for this address. False: it needs a new one. */
 static DLOCKI_ATTRIBUTE((cold)) bool dlocki_socket_resume(dlocki_link *link,
                                                           const dlocki_address *address)
@@ -144,6 +164,11 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_socket_resume(dlocki_link *link,
     dlocki_parked *parked = dlocki_parked_find(link, address);
     if (parked == NULL) {
         return false;
+    }
+
+    if (dlocki_old_socket_answers(link, address)) {
+        dlocki_patience_raise(link, DLOCKI_SLOW_TO_ACCEPT);
+        dlocki_late_reply_note(link);
     }
 
     int64_t silent_since = parked->session.silent_since;

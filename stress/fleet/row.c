@@ -13,8 +13,7 @@ bool has_plain_url(enum topology setup)
 
 static bool is_overload(const struct row *row)
 {
-    int usual_clients = row->kind == BUSY ? USUAL_BUSY_CLIENTS : USUAL_CLIENTS;
-    return row->clients > usual_clients || row->lease_s < USUAL_LEASE_S;
+    return row->clients > USUAL_CLIENTS || row->lease_s < USUAL_LEASE_S;
 }
 
 int row_limit_s(const struct row *row)

@@ -14,7 +14,7 @@ extern const char *const setup_names[];
 extern const char *const outage_names[];
 
 /* With more clients or shorter leases, a fleet only has to come back. */
-enum { USUAL_CLIENTS = 2000, USUAL_BUSY_CLIENTS = 3000, USUAL_LEASE_S = 30 };
+enum { USUAL_CLIENTS = 2000, USUAL_LEASE_S = 30 };
 
 struct row {
     int clients;

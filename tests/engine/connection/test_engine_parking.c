@@ -64,7 +64,7 @@ TEST(after_a_restart_a_holder_waits_for_one_handshake_at_a_time)
 
     run(LONG_LEASE);
     assert_true(dlock_is_acquired(&holder->lock));
-    assert_int_equal(the_dear.handshakes, 3);   /* one is the redial after so long a silence */
+    assert_int_equal(the_dear.handshakes, 2);
     scene_end();
 }
 
@@ -159,6 +159,57 @@ TEST(a_server_that_has_replied_late_gets_more_time)
     world_sleep(&the_world, DLOCKI_PARKED_MS);
     proxy_swallows(0);
     works_again(factory, "k");
+    scene_end();
+}
+
+static void attempts_fail_for(dlock_factory *factory, int64_t span)
+{
+    for (int64_t end = the_world.now + span; the_world.now < end - BOUND;) {
+        attempt_fails(factory);
+    }
+}
+
+TEST(a_late_handshake_earns_ten_seconds_for_the_first_reply)
+{
+    dlock_factory *factory = dear_begin(NULL);
+    server_stalls(2 * TIMEOUT);
+    attempt_fails(factory);
+    run(TIMEOUT);
+
+    reply_late(DLOCKI_COMMAND_ROLE, 10000);
+    attempts_fail_for(factory, 10000);
+    assert_int_equal(the_dear.handshakes, 1);
+    scene_end();
+}
+
+/* The server hangs for a moment, and is then busy with the handshakes of other clients. */
+TEST(an_old_socket_that_answers_shows_that_the_server_is_only_busy)
+{
+    dlock_factory *factory = connected();
+    reply_late(ASK, STALL);
+    attempt_fails(factory);
+    struct fault *late = world_fault(&the_world, FAULT_DELAY, DLOCKI_COMMAND_PING);
+    late->skip = 1;   /* the handshake */
+    late->delay_ms = 9500;
+    attempts_fail_for(factory, 9500);
+    run(STALL);
+
+    works_again(factory, "k");
+    assert_int_equal(the_dear.handshakes, 1);
+    scene_end();
+}
+
+TEST(late_replies_show_that_a_server_does_not_hang)
+{
+    connected();
+    reply_late(ASK, STALL);
+    struct fault *late = world_fault(&the_world, FAULT_DELAY, DLOCKI_COMMAND_ROLE);
+    late->delay_ms = STALL;
+    late->times = 4;
+
+    struct call *call = ask_for(0, PATIENT);
+    assert_succeeds(6 * STALL, call);
+    assert_int_equal(the_dear.handshakes, 0);
     scene_end();
 }
 

@@ -217,21 +217,38 @@ TEST(one_closed_connection_of_two_changes_no_id)
     }
 }
 
-/* Only the original can continue a TLS connection. */
-TEST(a_late_reply_shows_that_this_is_no_copy)
+TEST(copies_with_a_sidecar_get_their_own_ids_for_their_first_locks)
+{
+    copies_begin(WORKED_WITH_SIDECAR);
+    for (int i = 0; i < COPIES; i++) {
+        works_again(the_crowd.factories[i], "k");
+        assert_string_not_equal(the_crowd.factories[i]->id,
+                                the_crowd.factories[(i + 1) % COPIES]->id);
+    }
+    scene_end();
+}
+
+/* The new command socket is slow, as it is if many copies start together. */
+TEST(after_a_timeout_a_new_inbox_gets_a_new_id)
 {
     char before[ID + 1];
     char after[ID + 1];
     made_dear(crowd_begin(1, LATENCY)->factories[0]);
     id_of_next_lock("k", before);
-    server_stalls(2000);
+    run(2000);
+    proxy_swallows(0);
+    server_stalls(3000);
     ask_for(0, ONCE);
-    run(4000);
-
-    crowd_release(holder_in(0, RENEWED));   /* this dials an inbox */
-    run(SETTLE);
+    run(5000);
     id_of_next_lock("k", after);
     assert_string_equal(after, before);
+
+    ghost_hold(&the_world, "k", AGES);
+    struct call *waiter = start(QUEUES);
+    run(SETTLE);
+    ghost_release(&the_world);
+    assert_succeeds(SETTLE, waiter);
+    assert_null(strstr(dlock_owner(&waiter->lock), before));
     scene_end();
 }
 
