@@ -47,9 +47,10 @@ void judge_belief(struct world *world, struct hand *hand)
     } else if (is_promised(hand)) {
         find(world, "client %d.%d believes in lock%d, which a planned failover has lost",
              hand->client->number, hand->number, hand->key);
-    } else if (!hand->excused) {
+    } else {
+        judge_missing_lease(world, hand, lock_safe_until(hand));
+        *(hand->forgotten ? &world->counts->forgotten : &world->counts->excused) += !hand->excused;
         hand->excused = true;
-        *(hand->forgotten ? &world->counts->forgotten : &world->counts->excused) += 1;
     }
 }
 

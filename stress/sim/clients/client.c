@@ -266,6 +266,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->excused = false;
     hand->struck = false;
     hand->hit_until = 0;
+    hand->unavoidable_until = 0;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
     memset(hand->learned_at, 0, sizeof hand->learned_at);
     memset(hand->issued_clock, 0, sizeof hand->issued_clock);
@@ -563,7 +564,7 @@ void client_begin(struct world *world, int number)
     client->waits_until = world->now;
     client->no_epoch = world->fleet.stands && one_in(world, world->maintenance.is_alone ? 16 : 3);
     /* A quorum needs INFO, and so does a client that compares the run id with the sentinels'. */
-    client->no_info = world->names.move && world->quorum.need == 0 &&
+    client->no_info = (world->names.move || world->service.stands) && world->quorum.need == 0 &&
                       (world->fleet.stands ? client->no_epoch : one_in(world, 3));
     client->knowledge = (struct knowledge){.busy_at = world->now};
     client->no_warnings =

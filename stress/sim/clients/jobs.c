@@ -47,10 +47,12 @@ bool job_is_due(const struct hand *hand)
 static struct job_call call_begin(const struct hand *hand)
 {
     const struct world *world = hand->client->world;
+    bool has_old_master =
+        (world->fleet.stands && world->fleet.old >= 0) || service_has_old_master(world);
     struct job_call call = {.began_at = world->now,
                             .losses = world->jobs.losses[hand->server % world->factory_count],
                             .epoch = world->fleet.epoch,
-                            .has_old_master = world->fleet.stands && world->fleet.old >= 0,
+                            .has_old_master = has_old_master,
                             .is_replicated = hand->client->replicas == HOSTS - 1};
     (void)snprintf(call.owner, sizeof call.owner, "%s", dlock_owner(hand->lock));
     return call;

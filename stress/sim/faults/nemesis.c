@@ -29,8 +29,8 @@ bool is_gentle(int fault)
            fault == FAULT_FOREIGN || fault == FAULT_GOSSIP;
 }
 
-/* A fleet and a cluster have failovers of their own, and no proxy. The nodes of a cluster with
- * sharers keep the same clock. */
+/* A fleet, a cluster and a service have failovers of their own, and no proxy. The nodes of a
+ * cluster with sharers keep the same clock. */
 static bool has_part(const struct world *world, int fault)
 {
     bool is_plain = fault == FAULT_FAILOVER || fault == FAULT_MOVE || fault == FAULT_STRAY;
@@ -40,6 +40,9 @@ static bool has_part(const struct world *world, int fault)
     }
     if (fault == FAULT_LOOKUP) {
         return true;
+    }
+    if (fault == FAULT_HANG) {
+        return world->service.stands;
     }
     if (fault >= FAULT_STALL) {
         return world->is_dear;
@@ -71,7 +74,7 @@ static bool has_part(const struct world *world, int fault)
     if (world->cluster.stands) {
         return !is_plain && fault != FAULT_READ_ONLY && !(sets_clock && world->permits != 0);
     }
-    return !is_plain || !world->fleet.stands;
+    return !is_plain || !(world->fleet.stands || world->service.stands);
 }
 
 enum { GENTLE, GENTLE_TOO, EVERYTHING, MODES = 12 };
@@ -83,7 +86,7 @@ static void choose(struct world *world, int fault, int64_t mode)
     int64_t pace = world->calm_at / between(world, 1, 12);
     bool chosen =
         mode <= GENTLE_TOO ? is_gentle(fault) && one_in(world, 2) : mode == EVERYTHING || drawn;
-    chosen = chosen && world->is_allowed[fault] && has_part(world, fault);
+    chosen = (chosen || fault == FAULT_HANG) && world->is_allowed[fault] && has_part(world, fault);
     world->pace_us[fault] = chosen ? pace : 0;
     world->strikes_at[fault] = chosen && fault != FAULT_DRIFT ? pick(world, 2 * pace) : NEVER;
 }
@@ -92,7 +95,7 @@ static void choose(struct world *world, int fault, int64_t mode)
  * without them are what they were. */
 void nemesis_begin(struct world *world)
 {
-    int64_t mode = pick(world, MODES);
+    int64_t mode = between(world, world->service.stands ? EVERYTHING : GENTLE, MODES - 1);
     uint64_t chance;
     world->late_grants = 0;
     if (mode <= GENTLE_TOO) {
@@ -500,6 +503,8 @@ static void strike(struct world *world, int fault)
     world->counts->faults[fault]++;
     if (fault == FAULT_LOOKUP) {
         resolver_strike(world);
+    } else if (fault == FAULT_HANG) {
+        service_strike(world);
     } else if (fault >= FAULT_STALL) {
         outages_strike(world, fault);
     } else if (fault >= FAULT_POD_REPLACED) {

@@ -584,5 +584,6 @@ bool trials_run(struct world *world, FILE *out)
 
     world->is_dear = true;
     all &= trials_try(world, KIND_PLAIN, dear_trials, out);
+    all &= trials_try(world, KIND_SERVICE, service_trials, out);
     return all;
 }

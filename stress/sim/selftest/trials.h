@@ -14,6 +14,7 @@ extern const struct trial names_trials[];
 extern const struct trial sentinel_names_trials[];
 extern const struct trial harm_trials[];
 extern const struct trial dear_trials[];
+extern const struct trial service_trials[];
 
 /* Prints a line for each trial; false: the judge was wrong in one. */
 bool trials_run(struct world *world, FILE *out);

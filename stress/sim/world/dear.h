@@ -34,6 +34,7 @@ struct session {
     bool is_urgent;          /* dialled for a close, or for a lease that is about to end */
     bool is_parked;          /* the client has it, although it is not `open`             */
     bool catches_up;         /* since it was parked, the client has begun no greeting    */
+    bool is_stale;           /* it has caught up with a master that was replaced by then */
     bool is_silenced;        /* by a fault of outages.c, which a new socket would escape */
     bool has_proxy;          /* which acknowledges all bytes                             */
     bool has_lost_bytes;     /* that the client has sent                                 */

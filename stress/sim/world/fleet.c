@@ -318,7 +318,6 @@ static void demote(struct world *world)
         }
     }
     server_end(old);
-    old->model = NULL;
     copy_join(&fleet->copies[fleet->old], world->now + pick(world, SECOND));
     promise_hinder(world, world->now);
     promise_end(world);

@@ -45,6 +45,9 @@ void socket_resume(struct world *world, struct socket *socket)
 /* The late replies are in, so all that follows belongs to the new connection. */
 static void catch_up(struct world *world, struct socket *socket)
 {
+    socket->session.is_stale = world->service.stands && socket->server == OLD_MASTER;
+    world->counts->service.timed_out += socket->session.is_stale;
+
     socket->session.catches_up = false;
     socket->connects_at = world->now;
     socket->subscribed_at = world->now;

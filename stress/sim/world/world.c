@@ -85,7 +85,8 @@ void find(struct world *world, const char *format, ...)
 static int draw_scale_ms(struct world *world)
 {
     static const int scales[] = {30, 100, 300, 1000, 3000, 10000, 20000};
-    return scales[pick(world, sizeof scales / sizeof scales[0])];
+    int first = world->service.stands ? 3 : 0;   /* its long hangs would take too many steps */
+    return scales[between(world, first, sizeof scales / sizeof scales[0] - 1)];
 }
 
 /* Clocks may run apart by 1 %: half of it is a client's, half a server's. */
@@ -100,6 +101,7 @@ static void draw_setup(struct world *world, enum kind kind)
     memset(&world->fleet, 0, sizeof world->fleet);
     world->fleet.stands = led;
     world->cluster = (struct cluster){.stands = kind == KIND_CLUSTER};
+    world->service = (struct service){.stands = kind == KIND_SERVICE};
     world->quorum = (struct quorum){.need = kind == KIND_QUORUM_5   ? 3
                                             : kind == KIND_QUORUM_3 ? 2
                                                                     : 0};
@@ -112,7 +114,8 @@ static void draw_setup(struct world *world, enum kind kind)
     world->machine_count = led ? MACHINES : world->server_count;
     world->lock_count = one_in(world, 2) ? 1 : (int)between(world, 2, LOCKS);
     world->permits = 0;
-    if (kind == KIND_SHARED || (kind == KIND_CLUSTER && one_in(world, 3))) {
+    bool may_share = kind == KIND_CLUSTER || kind == KIND_SERVICE;
+    if (kind == KIND_SHARED || (may_share && one_in(world, 3))) {
         world->permits = one_in(world, 3) ? DLOCK_SHARED : (int)between(world, 2, 4);
         world->writers = (int)between(world, 2, 12);
     } else if (world->quorum.need > 0 && one_in(world, 3)) {
@@ -143,6 +146,9 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     scale_ms = draw_scale_ms(world);
     longest_us = LONGEST * scale_ms * MS;
     world->calm_at = most(2 * SECOND, scale_ms * MS * between(world, 5, 30));
+    if (world->service.stands) {
+        world->calm_at = between(world, 40 * SECOND, 150 * SECOND);
+    }
     world->strict_at = world->calm_at + 5 * SECOND + longest_us;
     world->ends_at = world->strict_at + least(5 * SECOND, longest_us);
     world->patience_us = (CLIENTS * HANDS * HOLDS_MAX + 4) * longest_us + 5000 * SECOND;
@@ -160,6 +166,8 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
         cluster_begin(world);
     } else if (world->quorum.need > 0) {
         quorum_begin(world, scale_ms);
+    } else if (world->service.stands) {
+        service_begin(world);
     }
     memset(world->clients, 0, sizeof world->clients);
     for (int i = 0; i < world->client_count; i++) {
@@ -221,6 +229,7 @@ static struct turn next_turn(struct world *world)
     struct turn turn = {least(nemesis_next(world), least(fleet_next(world), cluster_next(world))),
                         NULL, NULL, NULL};
     turn_offer(&turn, maintenance_next(world), NULL, NULL, NULL);
+    turn_offer(&turn, service_next(world), NULL, NULL, NULL);
     int64_t next[MACHINES];
     servers_next(world, next);
     for (int i = 0; i < world->machine_count; i++) {
@@ -267,6 +276,8 @@ static void take_turn(struct world *world, const struct turn *turn)
         maintenance_run(world);
     } else if (world->cluster.stands) {
         cluster_run(world);
+    } else if (world->service.stands) {
+        service_run(world);
     } else {
         fleet_run(world);
     }
@@ -297,7 +308,7 @@ bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
         judge_end(world);
     }
     digest(world, &world->now, sizeof world->now);
-    if (world->is_dear) {
+    if (world->is_dear && !world->service.stands) {
         world->counts->dear.digest ^= world->digest;
         world->counts->dear.lives++;
     } else if (world->names.move) {

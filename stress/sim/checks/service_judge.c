@@ -1,0 +1,74 @@
+/* With one address, a failover excuses only the leases that a client could not avoid:
+ *
+ * - those from before the address moved, which the replica may lack;
+ * - those that the old master gives on a socket that has worked without a timeout since the move.
+ *
+ * After a timeout, a new connection would reach the new master. So a client does not acquire or
+ * renew a lock on the old master through a socket that it resumes. Nor does it rely on a late reply
+ * or a hand-off that arrives there. */
+#include "stress/sim/checks/holders.h"
+#include "stress/sim/checks/witness.h"
+#include "stress/sim/world/kernel.h"
+#include "stress/sim/world/world.h"
+
+static bool has_timed_out(const struct socket *socket)
+{
+    return socket->session.catches_up || socket->session.is_stale;
+}
+
+static void excuse_lease(struct world *world, struct hand *hand, int server)
+{
+    int64_t until = kept_until(world, &world->servers[server], hand->key, lock_owner(hand->lock));
+    hand->unavoidable_until = most(hand->unavoidable_until, until);
+    world->counts->service.unavoidable += server == OLD_MASTER && until > 0;
+}
+
+void service_note_move(struct world *world)
+{
+    for (int i = 0; i < world->client_count * HANDS; i++) {
+        struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
+        if (hand->doing != IDLE) {
+            excuse_lease(world, hand, 0);
+        }
+    }
+}
+
+/* The script is still running, so the lease cannot be read yet. Clocks may run 1 % apart. */
+void service_note_hand_off(struct world *world, const struct socket *inbox, const char *owner)
+{
+    bool is_excused = world->service.stands && inbox->server == OLD_MASTER && !has_timed_out(inbox);
+    struct hand *hand = is_excused ? hand_of(world, owner) : NULL;
+    if (hand != NULL) {
+        int64_t until = world->now + hand->options.expiry_ms * MS * 101 / 100;
+        hand->unavoidable_until = most(hand->unavoidable_until, until);
+    }
+}
+
+void judge_old_master(struct world *world, const struct socket *socket, const struct order *order)
+{
+    bool acquires = order->command == COMMAND_ASK || order->command == COMMAND_SET;
+    if (!world->service.stands || (!acquires && order->command != COMMAND_EXTEND)) {
+        return;
+    }
+
+    struct server *old = &world->servers[OLD_MASTER];
+    bool has_succeeded =
+        old->reply.bytes[0] != '-' && kept_until(world, old, order->key, order->owner) > 0;
+    if (has_succeeded && socket->session.is_stale) {
+        find(world, "client %d %s lock%d on the old master, through a socket that had timed out",
+             socket->client, acquires ? "acquires" : "renews", order->key);
+    }
+
+    struct hand *hand = hand_of(world, order->owner);
+    if (has_succeeded && hand != NULL && !has_timed_out(socket)) {
+        excuse_lease(world, hand, OLD_MASTER);
+    }
+}
+
+void judge_missing_lease(struct world *world, const struct hand *hand, int64_t until)
+{
+    if (world->service.stands && hand->forgotten && until > hand->unavoidable_until) {
+        find(world, "client %d.%d relies on the old master for lock%d, after a timeout",
+             hand->client->number, hand->number, hand->key);
+    }
+}
