@@ -1,4 +1,5 @@
-/* Tests of the rules in waste_judge.c and parked_judge.c. trials.c explains how they work. */
+/* Tests of the rules in waste_judge.c, parked_judge.c and redial_judge.c. trials.c explains how
+ * they work. */
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/server.h"
@@ -151,6 +152,63 @@ static bool loses_behind_a_proxy(struct world *world, bool excuse)
     return loses_in_silence(world, 6000);
 }
 
+/* -------------------------------------------------------------------------------------- redials */
+
+/* A new socket answers after that time, and lists that many replicas. The client closes it. */
+static bool redials_after(struct world *world, int seconds, int replicas)
+{
+    static const char info[] = "*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n";
+    struct socket *socket = shake(world, dial(world));
+    for (int i = 0; i < seconds; i++) {
+        world->now += SECOND;
+        socket->session.read_at = world->now;   /* or parked_judge.c would object */
+        socket_park(world, socket);
+        socket_resume(world, socket);
+    }
+    serve(world, socket);
+
+    model_switches(world->servers[0].model)->replicas = replicas;
+    (void)net_send(world, socket, info, strlen(info));
+    serve(world, socket);
+
+    judge_redial(world, socket);
+    net_close(world, socket);
+    return world->broken;
+}
+
+static bool redials_at_once(struct world *world, bool excuse)
+{
+    return redials_after(world, 2, excuse ? 1 : 0);
+}
+
+static bool redials_a_lone_server(struct world *world, bool excuse)
+{
+    return redials_after(world, excuse ? 10 : 9, 0);
+}
+
+static bool redials_three_times(struct world *world, bool excuse)
+{
+    (void)redials_after(world, 2, 1);
+    (void)redials_after(world, 5, 1);
+    return redials_after(world, excuse ? 10 : 9, 1);
+}
+
+static bool redials_again_soon(struct world *world, bool excuse)
+{
+    (void)redials_after(world, 2, 2);
+    return redials_after(world, 2, excuse ? 1 : 2);
+}
+
+static bool redials_six_times(struct world *world, bool excuse)
+{
+    for (int i = 0; i < 5; i++) {
+        (void)redials_after(world, 40, 1);
+    }
+
+    world->now += (excuse ? 30 : 25) * SECOND;
+    return redials_after(world, 40, 1);
+}
+
 const struct trial dear_trials[] = {
     {keeps_its_pace, "it waits longer for each handshake that it abandons"},
     {hurries, "it abandons handshakes for a lease that is about to end"},
@@ -162,5 +220,10 @@ const struct trial dear_trials[] = {
     {parks_a_command, "the command that it parks without an undo is no ask"},
     {loses_a_short_lease, "the lease that it loses on a silent socket is shorter than 4 s"},
     {loses_behind_a_proxy, "new sockets are as silent as the one on which it loses a lock"},
+    {redials_at_once, "the server that it redials after a short silence has a replica"},
+    {redials_a_lone_server, "the lone server that it redials was silent for 10 s"},
+    {redials_three_times, "it tolerates a longer silence after each redial"},
+    {redials_again_soon, "a replica has left between its two quick redials"},
+    {redials_six_times, "its sixth redial follows 30 s without a timeout"},
     {NULL, NULL},
 };

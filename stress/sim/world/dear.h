@@ -5,6 +5,7 @@
  *   outages.c       long stalls, restarts with a crowd of clients, and silent sockets
  *   waste_judge.c   the rule against giving sockets up too early
  *   parked_judge.c  the rules against keeping them for too long, and on late commands
+ *   redial_judge.c  the rule against replacing too many sockets that have answered late
  *   dear_trials.c   tests of these rules */
 #ifndef SIM_DEAR_H
 #define SIM_DEAR_H
@@ -27,12 +28,17 @@ enum {
 
 enum shake { SHAKE_NONE, SHAKE_ASKED, SHAKE_SIGNED, SHAKE_DONE };
 
+/* What a master's reply to INFO replication shows. */
+enum replicas { REPLICAS_UNASKED, REPLICAS_NEVER, REPLICAS_POSSIBLE, REPLICAS_FEWER };
+
 /* What a socket has only in these lives. */
 struct session {
     enum shake shake;
+    enum replicas replicas;  /* since it was last parked                                 */
     const void *link;        /* the library's; it is only compared                       */
     bool is_urgent;          /* dialled for a close, or for a lease that is about to end */
     bool is_parked;          /* the client has it, although it is not `open`             */
+    bool has_timed_out;      /* at any time                                              */
     bool catches_up;         /* since it was parked, the client has begun no greeting    */
     bool is_stale;           /* it has caught up with a master that was replaced by then */
     bool is_silenced;        /* by a fault of outages.c, which a new socket would escape */
@@ -51,6 +57,14 @@ struct streak {
     int64_t active_at;       /* the last handshake, or timeout       */
 };
 
+/* The timeouts of a client's commands to one server. */
+struct outage {
+    int redials;
+    int replicas;            /* the most that the server has listed  */
+    int64_t timed_out_at;
+    int64_t silent_since;    /* it can span sockets; 0 = not silent  */
+};
+
 /* Over all lives. */
 struct dear_counts {
     uint64_t lives;
@@ -59,6 +73,8 @@ struct dear_counts {
     uint64_t wasted;         /* signed for a client that had left    */
     uint64_t parked;
     uint64_t resumed;
+    uint64_t redials;
+    uint64_t later_redials;  /* not the first of their outage        */
     uint64_t late_asks;      /* parked, and followed by their undos  */
     uint64_t silenced_holders;
     uint64_t stall_handshakes[AGES];
@@ -105,5 +121,14 @@ void waste_note_end(struct world *world, const struct socket *socket);
 void judge_parking(struct world *world, const struct socket *socket);
 void judge_resumption(struct world *world, const struct socket *socket);
 void judge_silent_loss(struct world *world, const struct hand *hand);
+
+/* --- redial_judge.c */
+
+void redial_note_timeout(struct world *world, struct socket *socket);
+void redial_note_command(struct world *world, struct socket *socket, const struct order *order);
+void redial_note_read(struct world *world, const struct socket *socket);
+
+/* A client that keeps running closes the socket. */
+void judge_redial(struct world *world, const struct socket *socket);
 
 #endif /* SIM_DEAR_H */

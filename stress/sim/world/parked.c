@@ -22,6 +22,7 @@ void socket_park(struct world *world, struct socket *socket)
 
     judge_parking(world, socket);
     waste_note_end(world, socket);
+    redial_note_timeout(world, socket);
     net_leave(world, socket);
     news_forget(socket);
 }
@@ -82,5 +83,6 @@ void session_note_read(struct world *world, struct socket *socket)
     }
     if (world->is_dear) {
         waste_note_read(world, socket);
+        redial_note_read(world, socket);
     }
 }

@@ -1,0 +1,133 @@
+/* A client redials when it closes a resumed socket that has answered, and has not used it. Each
+ * redial costs the server a handshake, so an outage allows only those of src/net/redial.h. The
+ * numbers are repeated here, so that a change of the library cannot change the rule. */
+#include "stress/sim/world/kernel.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/world.h"
+
+enum { REDIALS = 5 };
+
+/* The silence that each redial of an outage needs. */
+static const int silence_seconds[][REDIALS] = {
+    [REPLICAS_UNASKED] = {0, 5, 10, 20, 40},
+    [REPLICAS_NEVER] = {10, 40, 40, 40, 40},
+    [REPLICAS_POSSIBLE] = {0, 5, 10, 20, 40},
+    [REPLICAS_FEWER] = {0, 0, 0, 0, 0},
+};
+
+/* NULL: the rule is not about this socket. */
+static struct outage *outage_of(struct world *world, const struct socket *socket)
+{
+    bool has_named_master = world->fleet.stands || world->cluster.stands;
+    if (!world->is_dear || has_named_master || socket->route.role != ROLE_COMMANDS) {
+        return NULL;
+    }
+    return &world->clients[socket->client].outages[socket->route.address.pod];
+}
+
+void redial_note_timeout(struct world *world, struct socket *socket)
+{
+    struct outage *outage = outage_of(world, socket);
+    struct session *session = &socket->session;
+    if (outage == NULL) {
+        return;
+    }
+
+    bool is_new_outage = world->now - outage->timed_out_at >= PATIENCE_MOST_US / 50 * 49;
+    outage->redials = is_new_outage ? 0 : outage->redials;
+    outage->timed_out_at = world->now;
+    if (outage->silent_since == 0) {
+        outage->silent_since = session->awaits_since > 0 ? session->awaits_since : session->read_at;
+    }
+
+    session->has_timed_out = true;
+    session->replicas = REPLICAS_UNASKED;
+}
+
+static enum replicas replicas_shown(struct outage *outage, const struct model_switches *switches)
+{
+    if (switches->no_info) {
+        return REPLICAS_POSSIBLE;
+    }
+
+    bool has_lost_one = switches->replicas < outage->replicas;
+    outage->replicas = (int)most(outage->replicas, switches->replicas);
+    if (has_lost_one) {
+        return REPLICAS_FEWER;
+    }
+    return switches->replicas > 0 || switches->had_replicas ? REPLICAS_POSSIBLE : REPLICAS_NEVER;
+}
+
+void redial_note_command(struct world *world, struct socket *socket, const struct order *order)
+{
+    struct outage *outage = outage_of(world, socket);
+    struct session *session = &socket->session;
+    if (outage == NULL || !socket->open || session->catches_up) {
+        return;
+    }
+
+    /* A client has another reason to leave a replica. */
+    const struct model_switches *switches = model_switches(world->servers[socket->server].model);
+    if (session->has_timed_out && word_is(&order->request, 1, "replication")) {
+        session->replicas =
+            switches->read_only ? REPLICAS_UNASKED : replicas_shown(outage, switches);
+    }
+}
+
+void redial_note_read(struct world *world, const struct socket *socket)
+{
+    struct outage *outage = outage_of(world, socket);
+    if (outage == NULL || !socket->used) {
+        return;
+    }
+
+    if (!socket->session.has_timed_out) {
+        outage->redials = 0;
+    }
+    if (socket->proven) {
+        outage->silent_since = 0;
+    }
+}
+
+/* A client also leaves a member of a quorum that has just started. */
+static bool may_abstain(const struct world *world, const struct socket *socket)
+{
+    int64_t uptime_us = socket->connects_at - world->servers[socket->server].started_at;
+    int64_t abstain_us = world->quorum.abstain_ms * MS;
+    return abstain_us > 0 && uptime_us < abstain_us * 51 / 50 + 2 * SECOND;
+}
+
+/* A client that does not ask for INFO decides as soon as the late replies are in. */
+static bool is_redial(const struct world *world, const struct socket *socket)
+{
+    const struct session *session = &socket->session;
+    bool follows_reply = session->replicas != REPLICAS_UNASKED && session->read_at == world->now;
+    bool follows_late_replies = session->catches_up && session->awaits_since == 0;
+    bool is_usable = socket->open && net_is_sound(socket) && !socket->route.is_squatted &&
+                     !may_abstain(world, socket);
+    return (follows_reply || follows_late_replies) && is_usable && !socket->route.has_lock_commands;
+}
+
+void judge_redial(struct world *world, const struct socket *socket)
+{
+    struct outage *outage = outage_of(world, socket);
+    if (outage == NULL || !is_redial(world, socket)) {
+        return;
+    }
+    if (outage->redials == REDIALS) {
+        find(world, "client %d redials more than %d times in an outage", socket->client, REDIALS);
+        return;
+    }
+
+    int64_t silent_us = world->now - outage->silent_since;
+    int64_t needed_us = silence_seconds[socket->session.replicas][outage->redials] * SECOND;
+    if (silent_us < needed_us / 50 * 49) {   /* clocks drift */
+        find(world, "client %d begins redial %d after a silence of only %lld ms", socket->client,
+             outage->redials + 1, (long long)(silent_us / MS));
+    }
+
+    world->counts->dear.redials++;
+    world->counts->dear.later_redials += outage->redials > 0;
+    outage->redials++;
+    outage->silent_since = 0;
+}
