@@ -33,10 +33,27 @@ void service_note_move(struct world *world)
     }
 }
 
+/* Then the client's next ask would get the lock there, whichever server its inbox is on. */
+static bool asks_old_master_unavoidably(const struct world *world, int client)
+{
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        bool carries_commands = socket->open && socket->route.role == ROLE_COMMANDS;
+        if (carries_commands && socket->client == client) {
+            return socket->server == OLD_MASTER && !has_timed_out(socket);
+        }
+    }
+    return false;
+}
+
 /* The script is still running, so the lease cannot be read yet. Clocks may run 1 % apart. */
 void service_note_hand_off(struct world *world, const struct socket *inbox, const char *owner)
 {
-    bool is_excused = world->service.stands && inbox->server == OLD_MASTER && !has_timed_out(inbox);
+    if (!world->service.stands || inbox->server != OLD_MASTER) {
+        return;
+    }
+
+    bool is_excused = !has_timed_out(inbox) || asks_old_master_unavoidably(world, inbox->client);
     struct hand *hand = is_excused ? hand_of(world, owner) : NULL;
     if (hand != NULL) {
         int64_t until = world->now + hand->options.expiry_ms * MS * 101 / 100;

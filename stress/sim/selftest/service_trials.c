@@ -99,11 +99,21 @@ static bool relies_on_a_hand_off(struct world *world, bool excuse)
     return is_blamed_for_lease(world, 800);
 }
 
+static bool relies_on_a_resumed_inbox(struct world *world, bool excuse)
+{
+    struct socket *commands = begin(world, ROLE_COMMANDS);
+    if (!excuse) {
+        net_close(world, commands);
+    }
+    return relies_on_a_hand_off(world, false);
+}
+
 const struct trial service_trials[] = {
     {acquires_on_the_old_master, "its socket to the old master worked again before the move"},
     {renews_on_the_old_master, "it only releases on a resumed socket to the old master"},
     {relies_on_a_lost_write, "the old master gave it the whole lease before the move"},
     {relies_on_a_reply, "the old master's grant came without a timeout"},
     {relies_on_a_hand_off, "the inbox with the old master's hand-off has not timed out"},
+    {relies_on_a_resumed_inbox, "its commands reach the old master too, without a timeout"},
     {NULL, NULL},
 };
