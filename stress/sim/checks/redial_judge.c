@@ -33,15 +33,35 @@ void redial_note_timeout(struct world *world, struct socket *socket)
         return;
     }
 
-    bool is_new_outage = world->now - outage->timed_out_at >= PATIENCE_MOST_US / 50 * 49;
-    outage->redials = is_new_outage ? 0 : outage->redials;
+    int64_t rest_us = world->now - outage->timed_out_at;
+    outage->redials = rest_us >= PATIENCE_MOST_US / 50 * 49 ? 0 : outage->redials;
+    outage->redials_at_most = rest_us >= PATIENCE_MOST_US / 50 * 51 ? 0 : outage->redials_at_most;
     outage->timed_out_at = world->now;
+
+    if (outage->unanswered_since == 0) {
+        outage->unanswered_since = most(session->awaits_since, session->read_at);
+    }
     if (outage->silent_since == 0) {
         outage->silent_since = session->awaits_since > 0 ? session->awaits_since : session->read_at;
     }
 
     session->has_timed_out = true;
     session->replicas = REPLICAS_UNASKED;
+}
+
+bool redial_note_catch_up(struct world *world, const struct socket *socket)
+{
+    struct outage *outage = outage_of(world, socket);
+    if (outage == NULL) {
+        return false;
+    }
+
+    int64_t silent_us = world->now - outage->unanswered_since;
+    outage->unanswered_since = 0;
+
+    int redials = outage->redials_at_most;
+    return redials >= REDIALS ||
+           silent_us < silence_seconds[REPLICAS_POSSIBLE][redials] * SECOND / 50 * 51;
 }
 
 static enum replicas replicas_shown(struct outage *outage, const struct model_switches *switches)
@@ -83,6 +103,8 @@ void redial_note_read(struct world *world, const struct socket *socket)
 
     if (!socket->session.has_timed_out) {
         outage->redials = 0;
+        outage->redials_at_most = socket->route.has_worked ? 0 : outage->redials_at_most;
+        outage->unanswered_since = 0;
     }
     if (socket->proven) {
         outage->silent_since = 0;
@@ -103,7 +125,7 @@ static bool is_redial(const struct world *world, const struct socket *socket)
     const struct session *session = &socket->session;
     bool follows_reply = session->replicas != REPLICAS_UNASKED && session->read_at == world->now;
     bool follows_late_replies = session->catches_up && session->awaits_since == 0;
-    bool is_usable = socket->open && net_is_sound(socket) && !socket->route.is_squatted &&
+    bool is_usable = socket->open && world->now < socket->ends_at && !socket->route.is_squatted &&
                      !may_abstain(world, socket);
     return (follows_reply || follows_late_replies) && is_usable && !socket->route.has_lock_commands;
 }
@@ -114,6 +136,13 @@ void judge_redial(struct world *world, const struct socket *socket)
     if (outage == NULL || !is_redial(world, socket)) {
         return;
     }
+
+    outage->redials_at_most++;
+    outage->unanswered_since = 0;
+    if (!net_is_sound(socket)) {
+        return;   /* the client may have closed it because of half a reply */
+    }
+
     if (outage->redials == REDIALS) {
         find(world, "client %d redials more than %d times in an outage", socket->client, REDIALS);
         return;

@@ -5,7 +5,10 @@
  *
  * After a timeout, a new connection would reach the new master. So a client does not acquire or
  * renew a lock on the old master through a socket that it resumes. Nor does it rely on a late reply
- * or a hand-off that arrives there. */
+ * or a hand-off that arrives there.
+ *
+ * The library has a known limit: after a redial it tolerates a silence, in which a failover can go
+ * unnoticed. The leases that follow are counted, and break the rule only with --strict. */
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/world/kernel.h"
@@ -20,7 +23,6 @@ static void excuse_lease(struct world *world, struct hand *hand, int server)
 {
     int64_t until = kept_until(world, &world->servers[server], hand->key, lock_owner(hand->lock));
     hand->unavoidable_until = most(hand->unavoidable_until, until);
-    world->counts->service.unavoidable += server == OLD_MASTER && until > 0;
 }
 
 void service_note_move(struct world *world)
@@ -79,6 +81,8 @@ void judge_old_master(struct world *world, const struct socket *socket, const st
     struct hand *hand = hand_of(world, order->owner);
     if (has_succeeded && hand != NULL && !has_timed_out(socket)) {
         excuse_lease(world, hand, OLD_MASTER);
+        world->counts->service.unavoidable += !socket->session.is_tolerated;
+        world->counts->service.tolerated += socket->session.is_tolerated;
     }
 }
 

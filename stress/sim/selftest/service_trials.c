@@ -108,6 +108,31 @@ static bool relies_on_a_resumed_inbox(struct world *world, bool excuse)
     return relies_on_a_hand_off(world, false);
 }
 
+static bool acquires_after_a_redial(struct world *world, int silent_seconds)
+{
+    struct socket *socket = begin(world, ROLE_COMMANDS);
+    world->clients[0].outages[0].redials_at_most = 1;
+    say(world, socket, PING);
+    service_move(world);
+
+    world->now += silent_seconds * SECOND;
+    time_out(world, socket);
+    say(world, socket, SET);
+    return world->broken;
+}
+
+static bool tolerates_a_silence(struct world *world, bool excuse)
+{
+    world->is_strict = false;
+    return acquires_after_a_redial(world, excuse ? 4 : 6);
+}
+
+static bool meets_the_known_limit(struct world *world, bool excuse)
+{
+    world->is_strict = !excuse;
+    return acquires_after_a_redial(world, 4);
+}
+
 const struct trial service_trials[] = {
     {acquires_on_the_old_master, "its socket to the old master worked again before the move"},
     {renews_on_the_old_master, "it only releases on a resumed socket to the old master"},
@@ -115,5 +140,7 @@ const struct trial service_trials[] = {
     {relies_on_a_reply, "the old master's grant came without a timeout"},
     {relies_on_a_hand_off, "the inbox with the old master's hand-off has not timed out"},
     {relies_on_a_resumed_inbox, "its commands reach the old master too, without a timeout"},
+    {tolerates_a_silence, "the old master was silent for less than 5 s after its first redial"},
+    {meets_the_known_limit, "the run in which it tolerates a silence is not strict"},
     {NULL, NULL},
 };

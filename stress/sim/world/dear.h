@@ -41,6 +41,7 @@ struct session {
     bool has_timed_out;      /* at any time                                              */
     bool catches_up;         /* since it was parked, the client has begun no greeting    */
     bool is_stale;           /* it has caught up with a master that was replaced by then */
+    bool is_tolerated;       /* instead of stale: the bound on redials keeps it          */
     bool is_silenced;        /* by a fault of outages.c, which a new socket would escape */
     bool has_proxy;          /* which acknowledges all bytes                             */
     bool has_lost_bytes;     /* that the client has sent                                 */
@@ -59,10 +60,12 @@ struct streak {
 
 /* The timeouts of a client's commands to one server. */
 struct outage {
-    int redials;
+    int redials;             /* at least                             */
+    int redials_at_most;     /* the client may restart its count later */
     int replicas;            /* the most that the server has listed  */
     int64_t timed_out_at;
     int64_t silent_since;    /* it can span sockets; 0 = not silent  */
+    int64_t unanswered_since;   /* the same, but a late reply ends it */
 };
 
 /* Over all lives. */
@@ -127,6 +130,9 @@ void judge_silent_loss(struct world *world, const struct hand *hand);
 void redial_note_timeout(struct world *world, struct socket *socket);
 void redial_note_command(struct world *world, struct socket *socket, const struct order *order);
 void redial_note_read(struct world *world, const struct socket *socket);
+
+/* The late replies are in. True: earlier redials make the client tolerate this silence. */
+bool redial_note_catch_up(struct world *world, const struct socket *socket);
 
 /* A client that keeps running closes the socket. */
 void judge_redial(struct world *world, const struct socket *socket);

@@ -46,8 +46,11 @@ void socket_resume(struct world *world, struct socket *socket)
 /* The late replies are in, so all that follows belongs to the new connection. */
 static void catch_up(struct world *world, struct socket *socket)
 {
-    socket->session.is_stale = world->service.stands && socket->server == OLD_MASTER;
-    world->counts->service.timed_out += socket->session.is_stale;
+    bool is_replaced = world->service.stands && socket->server == OLD_MASTER;
+    bool is_tolerated = redial_note_catch_up(world, socket) && !world->is_strict;
+    socket->session.is_stale = is_replaced && !is_tolerated;
+    socket->session.is_tolerated = is_replaced && is_tolerated;
+    world->counts->service.timed_out += is_replaced;
 
     socket->session.catches_up = false;
     socket->connects_at = world->now;

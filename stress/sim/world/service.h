@@ -35,6 +35,7 @@ struct service_counts {
     uint64_t failovers;
     uint64_t timed_out;                /* sockets that a client resumed on an old master  */
     uint64_t unavoidable;              /* leases that an old master gave on other sockets */
+    uint64_t tolerated;                /* and on those that the bound on redials has kept */
 };
 
 /* --- service.c */
