@@ -5,11 +5,10 @@
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/world.h"
 
-enum { REDIALS = 5 };
+enum { REDIALS = 5, RECOVERED_US = 3000000 };
 
 /* The silence that each redial of an outage needs. */
 static const int silence_seconds[][REDIALS] = {
-    [REPLICAS_UNASKED] = {0, 5, 10, 20, 40},
     [REPLICAS_NEVER] = {10, 40, 40, 40, 40},
     [REPLICAS_POSSIBLE] = {0, 5, 10, 20, 40},
     [REPLICAS_FEWER] = {0, 0, 0, 0, 0},
@@ -25,6 +24,25 @@ static struct outage *outage_of(struct world *world, const struct socket *socket
     return &world->clients[socket->client].outages[socket->route.address.pod];
 }
 
+/* An outage is over after 30 s without a timeout, or when a socket has worked for 3 s. Clocks
+ * drift, so the judge knows the client's count only between two bounds. */
+static void outage_restart_if_over(const struct world *world, struct outage *outage,
+                                   const struct socket *socket)
+{
+    const struct session *session = &socket->session;
+    int64_t rest_us = world->now - outage->timed_out_at;
+
+    int64_t answered_us = socket->proven ? session->read_at - outage->caught_up_at : 0;
+    if (rest_us >= PATIENCE_MOST_US / 50 * 49 || answered_us >= RECOVERED_US / 50 * 49) {
+        outage->redials = 0;
+    }
+
+    int64_t worked_us = session->works_since > 0 ? session->read_at - session->works_since : 0;
+    if (rest_us >= PATIENCE_MOST_US / 50 * 51 || worked_us >= RECOVERED_US / 50 * 51) {
+        outage->redials_at_most = 0;
+    }
+}
+
 void redial_note_timeout(struct world *world, struct socket *socket)
 {
     struct outage *outage = outage_of(world, socket);
@@ -33,9 +51,7 @@ void redial_note_timeout(struct world *world, struct socket *socket)
         return;
     }
 
-    int64_t rest_us = world->now - outage->timed_out_at;
-    outage->redials = rest_us >= PATIENCE_MOST_US / 50 * 49 ? 0 : outage->redials;
-    outage->redials_at_most = rest_us >= PATIENCE_MOST_US / 50 * 51 ? 0 : outage->redials_at_most;
+    outage_restart_if_over(world, outage, socket);
     outage->timed_out_at = world->now;
 
     if (outage->unanswered_since == 0) {
@@ -46,6 +62,7 @@ void redial_note_timeout(struct world *world, struct socket *socket)
     }
 
     session->has_timed_out = true;
+    session->works_since = 0;
     session->replicas = REPLICAS_UNASKED;
 }
 
@@ -58,6 +75,7 @@ bool redial_note_catch_up(struct world *world, const struct socket *socket)
 
     int64_t silent_us = world->now - outage->unanswered_since;
     outage->unanswered_since = 0;
+    outage->caught_up_at = world->now;
 
     int redials = outage->redials_at_most;
     return redials >= REDIALS ||
@@ -86,18 +104,20 @@ void redial_note_command(struct world *world, struct socket *socket, const struc
         return;
     }
 
-    /* A client has another reason to leave a replica. */
     const struct model_switches *switches = model_switches(world->servers[socket->server].model);
-    if (session->has_timed_out && word_is(&order->request, 1, "replication")) {
-        session->replicas =
-            switches->read_only ? REPLICAS_UNASKED : replicas_shown(outage, switches);
+    if (switches->read_only) {
+        session->replicas = REPLICAS_UNASKED;
+    } else if (word_is(&order->request, 1, "replication")) {
+        session->replicas = replicas_shown(outage, switches);
+    } else if (session->replicas == REPLICAS_UNASKED) {
+        session->replicas = REPLICAS_POSSIBLE;   /* the client may ask only for a PING */
     }
 }
 
-void redial_note_read(struct world *world, const struct socket *socket)
+void redial_note_read(struct world *world, struct socket *socket)
 {
     struct outage *outage = outage_of(world, socket);
-    if (outage == NULL || !socket->used) {
+    if (outage == NULL || !socket->used || socket->session.catches_up) {
         return;
     }
 
@@ -105,6 +125,9 @@ void redial_note_read(struct world *world, const struct socket *socket)
         outage->redials = 0;
         outage->redials_at_most = socket->route.has_worked ? 0 : outage->redials_at_most;
         outage->unanswered_since = 0;
+    }
+    if (socket->route.has_worked && socket->session.works_since == 0) {
+        socket->session.works_since = world->now;
     }
     if (socket->proven) {
         outage->silent_since = 0;
@@ -119,28 +142,30 @@ static bool may_abstain(const struct world *world, const struct socket *socket)
     return abstain_us > 0 && uptime_us < abstain_us * 51 / 50 + 2 * SECOND;
 }
 
-/* A client that does not ask for INFO decides as soon as the late replies are in. */
-static bool is_redial(const struct world *world, const struct socket *socket)
+static bool may_be_redial(const struct world *world, const struct socket *socket)
 {
     const struct session *session = &socket->session;
-    bool follows_reply = session->replicas != REPLICAS_UNASKED && session->read_at == world->now;
-    bool follows_late_replies = session->catches_up && session->awaits_since == 0;
-    bool is_usable = socket->open && world->now < socket->ends_at && !socket->route.is_squatted &&
-                     !may_abstain(world, socket);
-    return (follows_reply || follows_late_replies) && is_usable && !socket->route.has_lock_commands;
+    bool is_resumed = socket->open && session->has_timed_out && !session->catches_up;
+    return is_resumed && session->read_at == world->now && !socket->route.has_lock_commands;
+}
+
+static bool has_other_reason(const struct world *world, const struct socket *socket)
+{
+    bool is_master = socket->session.replicas != REPLICAS_UNASKED;
+    return !is_master || !net_is_sound(socket) || may_abstain(world, socket);
 }
 
 void judge_redial(struct world *world, const struct socket *socket)
 {
     struct outage *outage = outage_of(world, socket);
-    if (outage == NULL || !is_redial(world, socket)) {
+    if (outage == NULL || !may_be_redial(world, socket)) {
         return;
     }
 
     outage->redials_at_most++;
     outage->unanswered_since = 0;
-    if (!net_is_sound(socket)) {
-        return;   /* the client may have closed it because of half a reply */
+    if (has_other_reason(world, socket)) {
+        return;
     }
 
     if (outage->redials == REDIALS) {

@@ -127,6 +127,20 @@ static bool tolerates_a_silence(struct world *world, bool excuse)
     return acquires_after_a_redial(world, excuse ? 4 : 6);
 }
 
+static bool tolerates_after_a_recovery(struct world *world, bool excuse)
+{
+    struct socket *socket = begin(world, ROLE_COMMANDS);
+    world->is_strict = false;
+    world->clients[0].outages[0].redials_at_most = 1;
+    socket->session.works_since = world->now - (excuse ? 2 : 4) * SECOND;
+    socket->session.read_at = world->now;
+
+    service_move(world);
+    time_out(world, socket);
+    say(world, socket, SET);
+    return world->broken;
+}
+
 static bool meets_the_known_limit(struct world *world, bool excuse)
 {
     world->is_strict = !excuse;
@@ -141,6 +155,7 @@ const struct trial service_trials[] = {
     {relies_on_a_hand_off, "the inbox with the old master's hand-off has not timed out"},
     {relies_on_a_resumed_inbox, "its commands reach the old master too, without a timeout"},
     {tolerates_a_silence, "the old master was silent for less than 5 s after its first redial"},
+    {tolerates_after_a_recovery, "its socket had worked for less than 3 s since a redial"},
     {meets_the_known_limit, "the run in which it tolerates a silence is not strict"},
     {NULL, NULL},
 };

@@ -47,6 +47,7 @@ struct session {
     bool has_lost_bytes;     /* that the client has sent                                 */
     int64_t awaits_since;    /* the first send since the last read; 0 = none             */
     int64_t read_at;
+    int64_t works_since;     /* for locks, without a timeout; 0 = it does not            */
 };
 
 /* The handshakes that one link has begun at one address, since that link last read a byte. */
@@ -64,6 +65,7 @@ struct outage {
     int redials_at_most;     /* the client may restart its count later */
     int replicas;            /* the most that the server has listed  */
     int64_t timed_out_at;
+    int64_t caught_up_at;
     int64_t silent_since;    /* it can span sockets; 0 = not silent  */
     int64_t unanswered_since;   /* the same, but a late reply ends it */
 };
@@ -129,7 +131,7 @@ void judge_silent_loss(struct world *world, const struct hand *hand);
 
 void redial_note_timeout(struct world *world, struct socket *socket);
 void redial_note_command(struct world *world, struct socket *socket, const struct order *order);
-void redial_note_read(struct world *world, const struct socket *socket);
+void redial_note_read(struct world *world, struct socket *socket);
 
 /* The late replies are in. True: earlier redials make the client tolerate this silence. */
 bool redial_note_catch_up(struct world *world, const struct socket *socket);
