@@ -59,7 +59,7 @@ CHECK_COMPUTING := \
     --computing mutants 'quick: tools/mutants.sh $(CHECK_MUTANTS)' \
     --computing sim \
     $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 280 $(kind)') \
-    'dear: build/release/sim --seeds 100 --dear' \
+    'tls: build/release/sim --seeds 100 --tls' \
     'one-address: build/release/sim --seeds 100 --one-address' \
     'plain: build/release/sim --seeds 500 --plain' \
     --computing '$(CHECK_REST)' tests/building/manual/commands.sh $(CHECK_REST_COMPUTING) \

@@ -19,7 +19,7 @@ void pause_for_vote(struct client *client, const struct socket *socket)
 {
     const struct world *world = client->world;
     int64_t question_us = socket->served ? 8 * world->servers[socket->server].latency_us : 0;
-    int64_t shake_us = world->is_dear ? question_us / 2 : 0;
+    int64_t shake_us = world->has_tls ? question_us / 2 : 0;
     int64_t asks_at = most(socket->connects_at, world->now) + shake_us;
     int64_t heard_at = least(asks_at + question_us, world->now + AWAITS_US);
     client->awaits_until = most(client->awaits_until, heard_at + UNREAD_US);

@@ -51,7 +51,7 @@ void judge_parking(struct world *world, const struct socket *socket)
     for (size_t offset = stream->from; order_next(stream, &offset, &order);) {
         bool asks = order.command == COMMAND_ASK || order.command == COMMAND_SET;
         if (asks && is_undone_after(stream, offset, order.owner)) {
-            world->counts->dear.late_asks++;
+            world->counts->tls.late_asks++;
         } else if (asks && !is_asked_for(&world->clients[socket->client], order.owner)) {
             find(world, "client %d parks an ask of %s without its undo", socket->client,
                  owner_tail(order.owner));
@@ -82,7 +82,7 @@ void judge_silent_loss(struct world *world, const struct hand *hand)
     int64_t since = world->now - hand->options.expiry_ms * MS;
     bool is_stored = !hand->struck && !hand->ousted;
     bool was_paused = hand->client->paused_until > most(since, 0);
-    if (world->is_dear && must_survive(hand) && is_stored && !was_paused &&
+    if (world->has_tls && must_survive(hand) && is_stored && !was_paused &&
         !is_troubled_on_new_sockets(world, hand, since)) {
         find(world, "client %d.%d lost its lock, although a new connection would have worked",
              hand->client->number, hand->number);

@@ -18,7 +18,7 @@ static const int silence_seconds[][REDIALS] = {
 static struct outage *outage_of(struct world *world, const struct socket *socket)
 {
     bool has_named_master = world->fleet.stands || world->cluster.stands;
-    if (!world->is_dear || has_named_master || socket->route.role != ROLE_COMMANDS) {
+    if (!world->has_tls || has_named_master || socket->route.role != ROLE_COMMANDS) {
         return NULL;
     }
     return &world->clients[socket->client].outages[socket->route.address.pod];
@@ -180,8 +180,8 @@ void judge_redial(struct world *world, const struct socket *socket)
              outage->redials + 1, (long long)(silent_us / MS));
     }
 
-    world->counts->dear.redials++;
-    world->counts->dear.later_redials += outage->redials > 0;
+    world->counts->tls.redials++;
+    world->counts->tls.later_redials += outage->redials > 0;
     outage->redials++;
     outage->silent_since = 0;
 }

@@ -40,7 +40,7 @@ static void count_in_stall(struct world *world, const struct server *server)
 {
     if (world->now < least(server->stalled_until, server->stopped_until)) {
         int64_t age = least((world->now - server->stalled_at) / AGE_US, AGES - 1);
-        world->counts->dear.stall_handshakes[age]++;
+        world->counts->tls.stall_handshakes[age]++;
     }
 }
 

@@ -311,7 +311,7 @@ int names_connect(struct client *client, struct address address, bool counts, en
 
     struct socket *socket = &world->sockets[number];
     route_begin(client, socket, address, role);
-    if (is_ours && world->is_dear) {
+    if (is_ours && world->has_tls) {
         outages_apply(world, socket);   /* the login follows the handshake */
     } else if (is_ours) {
         slow_login_apply(world, socket);

@@ -45,7 +45,7 @@ static bool has_part(const struct world *world, int fault)
         return world->service.stands;
     }
     if (fault >= FAULT_STALL) {
-        return world->is_dear;
+        return world->has_tls;
     }
     if (fault == FAULT_EMPTY_REPLICA || fault == FAULT_SLOW_LOGIN) {
         /* Only a single server is replaced through its name. A fleet's names have one address. */

@@ -1,4 +1,4 @@
-/* The faults of lives with dear connections. A client cannot tell them apart, although a new
+/* The faults of lives with TLS connections. A client cannot tell them apart, although a new
  * connection does harm in the first two, and is the only cure for the others. */
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/faults/nemesis.h"
@@ -10,7 +10,7 @@
 /* Other faults excuse much, so a third of the lives have none. */
 void outages_begin(struct world *world)
 {
-    bool is_alone = world->is_dear && one_in(world, 3);
+    bool is_alone = world->has_tls && one_in(world, 3);
     for (int i = 0; i < FAULT_STALL && is_alone; i++) {
         world->strikes_at[i] = is_gentle(i) ? world->strikes_at[i] : NEVER;
     }
@@ -28,7 +28,7 @@ static void stall_count(struct world *world, int64_t span)
 {
     for (int i = 0; i < AGES; i++) {
         int64_t part = i < AGES - 1 ? least(span, AGE_US) : span;
-        world->counts->dear.stall_us[i] += (uint64_t)(part * world->client_count);
+        world->counts->tls.stall_us[i] += (uint64_t)(part * world->client_count);
         span -= part;
     }
 }
@@ -83,7 +83,7 @@ static void keep_holders(struct world *world, struct client *client)
         struct hand *hand = &client->hands[i];
         if (must_survive(hand)) {
             hand->stays_until = world->now + hand->options.expiry_ms * MS;
-            world->counts->dear.silenced_holders++;
+            world->counts->tls.silenced_holders++;
         }
     }
 }

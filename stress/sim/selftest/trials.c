@@ -582,8 +582,8 @@ bool trials_run(struct world *world, FILE *out)
     all &= trials_try(world, KIND_SENTINELS, sentinel_names_trials, out);
     all &= trials_try(world, KIND_PLAIN, harm_trials, out);
 
-    world->is_dear = true;
-    all &= trials_try(world, KIND_PLAIN, dear_trials, out);
+    world->has_tls = true;
+    all &= trials_try(world, KIND_PLAIN, tls_trials, out);
     all &= trials_try(world, KIND_SERVICE, service_trials, out);
     return all;
 }

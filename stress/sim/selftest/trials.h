@@ -13,7 +13,7 @@ extern const struct trial quorum_trials[];
 extern const struct trial names_trials[];
 extern const struct trial sentinel_names_trials[];
 extern const struct trial harm_trials[];
-extern const struct trial dear_trials[];
+extern const struct trial tls_trials[];
 extern const struct trial service_trials[];
 
 /* Prints a line for each trial; false: the judge was wrong in one. */

@@ -64,8 +64,8 @@ void handshake_serve(struct world *world, struct server *server, struct socket *
 
     stream_take(&socket->up.stream, 1);
     session->shake = SHAKE_SIGNED;
-    world->counts->dear.handshakes++;
-    world->counts->dear.wasted += !net_is_kept(socket);
+    world->counts->tls.handshakes++;
+    world->counts->tls.wasted += !net_is_kept(socket);
 
     bool is_elsewhere = socket->model.machine != MODEL_SERVER;
     net_signal(world, socket, &socket->down, is_elsewhere ? world->now : sign(world, server));

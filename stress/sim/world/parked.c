@@ -15,7 +15,7 @@ static void news_forget(struct socket *socket)
 void socket_park(struct world *world, struct socket *socket)
 {
     tell(world, "client %d parks socket %d", socket->client, net_number(world, socket));
-    world->counts->dear.parked++;
+    world->counts->tls.parked++;
     world->clients[socket->client].parkings[socket->route.role] += !socket->session.catches_up;
     socket->session.is_parked = true;
     socket->session.catches_up = true;
@@ -30,7 +30,7 @@ void socket_park(struct world *world, struct socket *socket)
 void socket_resume(struct world *world, struct socket *socket)
 {
     tell(world, "client %d resumes socket %d", socket->client, net_number(world, socket));
-    world->counts->dear.resumed++;
+    world->counts->tls.resumed++;
     judge_resumption(world, socket);
 
     socket->session.is_parked = false;
@@ -84,7 +84,7 @@ void session_note_read(struct world *world, struct socket *socket)
     if (socket->session.catches_up) {
         news_forget(socket);
     }
-    if (world->is_dear) {
+    if (world->has_tls) {
         waste_note_read(world, socket);
         redial_note_read(world, socket);
     }

@@ -308,9 +308,9 @@ bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
         judge_end(world);
     }
     digest(world, &world->now, sizeof world->now);
-    if (world->is_dear && !world->service.stands) {
-        world->counts->dear.digest ^= world->digest;
-        world->counts->dear.lives++;
+    if (world->has_tls && !world->service.stands) {
+        world->counts->tls.digest ^= world->digest;
+        world->counts->tls.lives++;
     } else if (world->names.move) {
         world->counts->named_digest ^= world->digest;
         world->counts->named_lives++;

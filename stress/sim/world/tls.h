@@ -1,4 +1,4 @@
-/* Lives in which a connection is dear for the server, as it is with TLS.
+/* Lives in which each connection begins with a handshake that costs the server time, as with TLS.
  *
  *   handshake.c     the handshake, its cost, and what a client's kernel knows of the path
  *   parked.c        sockets that outlive their connections
@@ -6,9 +6,9 @@
  *   waste_judge.c   the rule against giving sockets up too early
  *   parked_judge.c  the rules against keeping them for too long, and on late commands
  *   redial_judge.c  the rule against replacing too many sockets that have answered late
- *   dear_trials.c   tests of these rules */
-#ifndef SIM_DEAR_H
-#define SIM_DEAR_H
+ *   tls_trials.c    tests of these rules */
+#ifndef SIM_TLS_H
+#define SIM_TLS_H
 
 #include "stress/sim/faults/names.h"
 
@@ -71,7 +71,7 @@ struct outage {
 };
 
 /* Over all lives. */
-struct dear_counts {
+struct tls_counts {
     uint64_t lives;
     uint64_t digest;
     uint64_t handshakes;
@@ -139,4 +139,4 @@ bool redial_note_catch_up(struct world *world, const struct socket *socket);
 /* A client that keeps running closes the socket. */
 void judge_redial(struct world *world, const struct socket *socket);
 
-#endif /* SIM_DEAR_H */
+#endif /* SIM_TLS_H */

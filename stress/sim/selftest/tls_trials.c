@@ -209,7 +209,7 @@ static bool redials_six_times(struct world *world, bool excuse)
     return redials_after(world, 40, 1);
 }
 
-const struct trial dear_trials[] = {
+const struct trial tls_trials[] = {
     {keeps_its_pace, "it waits longer for each handshake that it abandons"},
     {hurries, "it abandons handshakes for a lease that is about to end"},
     {replaces_silent_sockets, "the handshakes that it abandons at once are on a dead path"},
