@@ -553,6 +553,22 @@ TEST(a_waiter_keeps_the_handshake_of_its_inbox)
     scene_end();
 }
 
+TEST(a_new_id_keeps_the_parked_handshake_of_an_inbox)
+{
+    connected();
+    ghost_hold(&the_world, "k", AGES);
+    the_dear.swallows_until = the_world.now + TIMEOUT;
+    ask_for(0, &(dlock_options){.wait_ms = TIMEOUT});
+    run(STALL);
+
+    socket_hang_up(&the_world, socket_at(&the_world, the_crowd.factories[0]->node.link.fd), false);
+    start(PATIENT);
+    run(STALL);
+
+    assert_int_equal(the_dear.handshakes, 2);
+    scene_end();
+}
+
 TEST(a_proxy_that_forgets_idle_connections_costs_no_call)
 {
     dlock_factory *factory = connected();
