@@ -1,8 +1,8 @@
 /* What the C++ layer needs beyond the public functions: calls that get their `done` later, and end
  * with or without an event loop.
  *
- * Such a call is *parked* when it is over, until dlocki_async_then gives it a `done`. So the thread
- * in which that runs does not depend on how fast the server is. */
+ * Such a call is *deferred* when it is over, until dlocki_async_then gives it a `done`. So the
+ * thread in which that runs does not depend on how fast the server is. */
 #pragma once
 #include "base/config.h"
 #include "base/threads.h"
@@ -21,7 +21,7 @@
 #include "api/verbs.h"
 #include "api/loop.h"
 
-/* The `done` of a parked call. The result stays in the handle. */
+/* The `done` of a deferred call. The result stays in the handle. */
 static void dlocki_done_unclaimed(dlock_lock *handle, bool answer, void *user)
 {
     (void)handle;
@@ -29,9 +29,9 @@ static void dlocki_done_unclaimed(dlock_lock *handle, bool answer, void *user)
     (void)user;
 }
 
-static bool dlocki_start_parked(dlock_lock *handle, dlocki_request request)
+static bool dlocki_start_deferred(dlock_lock *handle, dlocki_request request)
 {
-    request.parks = true;
+    request.defers_done = true;
     return dlocki_start(handle, request, dlocki_done_unclaimed, NULL);
 }
 
@@ -39,8 +39,8 @@ DLOCK_DEF void dlocki_async_acquire(dlock_factory *factory, dlock_lock *lock, co
                                     const dlock_options *options)
 {
     if (dlocki_factory_fault(factory) == NULL && dlocki_loop_provide(factory, options)) {
-        (void)dlocki_start_parked(lock,
-                                  dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options));
+        (void)dlocki_start_deferred(
+            lock, dlocki_key_request(DLOCKI_EVENT_ACQUIRE, factory, key, options));
     } else {
         (void)dlock_acquire(factory, lock, key, options);
     }
@@ -63,7 +63,7 @@ DLOCK_DEF void dlocki_async_release(dlock_lock *lock)
     }
 
     if (has_loop) {
-        (void)dlocki_start_parked(lock, request);
+        (void)dlocki_start_deferred(lock, request);
     } else {
         (void)dlock_release(lock);
     }
@@ -91,8 +91,8 @@ DLOCK_DEF bool dlocki_async_then(dlock_lock *lock, dlock_done *done, void *user)
     callbacks = &record->_factory->callbacks;
     record->_done = done;
     record->_done_user = user;
-    record->_parks = false;
-    if (record->_in_done.list == &callbacks->parked) {
+    record->_defers_done = false;
+    if (record->_in_done.list == &callbacks->deferred) {
         dlocki_list_append(&callbacks->done, &record->_in_done);
     }
 

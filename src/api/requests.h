@@ -9,7 +9,7 @@
 typedef struct dlocki_request {
     int call;                        /* the event that begins it                    */
     bool starts;                     /* it returns at once, and `done` is called    */
-    bool parks;                      /* `done` is only a placeholder; see async.h   */
+    bool defers_done;                /* `done` is only a placeholder; see async.h   */
     int64_t lease_ms;                /* EXTEND, LEAVE                               */
     dlock_done *done;
     void *user;                      /* for `done`                                  */

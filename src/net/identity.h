@@ -15,7 +15,7 @@
 #include "factory/resources.h"
 #include "factory/lists.h"
 #include "net/link_state.h"
-#include "net/resume.h"
+#include "net/reuse/resume.h"
 #include "net/failure.h"
 
 static void dlocki_suspect_id_expire(dlock_factory *factory)

@@ -17,7 +17,7 @@ static int dlocki_link_stage(const dlocki_link *link)
     if (dlocki_is_up(link)) {
         return DLOCKI_STAGE_ASKED;
     }
-    return dlocki_is_dear(link) ? DLOCKI_STAGE_ACCEPTED : DLOCKI_STAGE_DIALLED;
+    return dlocki_has_tls(link) ? DLOCKI_STAGE_ACCEPTED : DLOCKI_STAGE_DIALLED;
 }
 
 /* --- what a connection shows */

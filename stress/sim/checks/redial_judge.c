@@ -1,6 +1,6 @@
 /* A client redials when it closes a resumed socket that has answered, and has not used it. Each
- * redial costs the server a handshake, so an outage allows only those of src/net/redial.h. The
- * numbers are repeated here, so that a change of the library cannot change the rule. */
+ * redial costs the server a handshake, so an outage allows only those of src/net/reuse/redial.h.
+ * The numbers are repeated here, so that a change of the library cannot change the rule. */
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/world.h"

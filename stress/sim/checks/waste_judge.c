@@ -1,6 +1,6 @@
 /* The work that a client abandons falls as an outage lasts. While a link reads nothing, its
- * handshakes at one address are no more frequent than the second row of src/net/patience.h allows.
- * The numbers are repeated here, so that a change of the library cannot change the rule.
+ * handshakes at one address are no more frequent than the row CALL of src/net/reuse/patience.h
+ * allows. The numbers are repeated here, so that a change of the library cannot change the rule.
  *
  * The line `stalls` of the summary shows the rate of these handshakes. */
 #include "stress/sim/world/net.h"

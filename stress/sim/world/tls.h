@@ -21,7 +21,7 @@ enum {
     STREAKS = 64,               /* of a client                                    */
     AGES = 4,                   /* periods of a stall, in the summary             */
     AGE_US = 15000000,          /* the length of each but the last                */
-    LAST_CHANCE_US = 3500000,   /* these three are from src/net/patience.h        */
+    LAST_CHANCE_US = 3500000,   /* these three are from src/net/reuse/patience.h        */
     PATIENCE_FIRST_US = 20000000,
     PATIENCE_MOST_US = 30000000
 };

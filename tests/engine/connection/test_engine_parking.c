@@ -1,28 +1,28 @@
-/* Connections that are dear to replace: a timeout parks them, and the next dial resumes them. */
+/* Connections that are costly to replace: a timeout parks them, and the next dial resumes them. */
 #include "tests/engine/calls.h"
-#include "tests/harness/scripted/dear.h"
+#include "tests/harness/scripted/fake_tls.h"
 
 enum { TIMEOUT = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS, STALL = 3000, LONG_LEASE = 30000 };
 
-static dlock_factory *dear_begin(const char *url)
+static dlock_factory *tls_begin(const char *url)
 {
     crowd_begin(0, LATENCY);
-    return made_dear(join(url, NULL));
+    return with_fake_tls(join(url, NULL));
 }
 
 /* A new scene with a connection that has just worked. Handshakes count from now on. */
 static dlock_factory *connected(void)
 {
-    dlock_factory *factory = dear_begin(NULL);
+    dlock_factory *factory = tls_begin(NULL);
     works_again(factory, "other");
-    the_dear.handshakes = 0;
+    the_tls.handshakes = 0;
     return factory;
 }
 
 static struct call *renewing(int64_t lease_ms)
 {
     struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = lease_ms, .auto_renew = true});
-    the_dear.handshakes = 0;
+    the_tls.handshakes = 0;
     return holder;
 }
 
@@ -45,7 +45,7 @@ TEST(a_holder_comes_through_a_stall_without_a_handshake)
     run(2 * LONG_LEASE);
 
     assert_true(dlock_is_acquired(&holder->lock));
-    assert_int_equal(the_dear.handshakes, 0);
+    assert_int_equal(the_tls.handshakes, 0);
     break_lock();
     the_crowd.meddled = true;
     run(SETTLE);
@@ -60,11 +60,11 @@ TEST(after_a_restart_a_holder_waits_for_one_handshake_at_a_time)
     server_restarts(&the_world);
     server_stalls(19000);
     run(18000);
-    assert_int_equal(the_dear.handshakes, 1);
+    assert_int_equal(the_tls.handshakes, 1);
 
     run(LONG_LEASE);
     assert_true(dlock_is_acquired(&holder->lock));
-    assert_int_equal(the_dear.handshakes, 2);
+    assert_int_equal(the_tls.handshakes, 2);
     scene_end();
 }
 
@@ -80,7 +80,7 @@ TEST(a_waiter_resumes_both_connections_and_skips_old_messages)
 
     ghost_release(&the_world);
     assert_succeeds(SETTLE, waiter);
-    assert_int_equal(the_dear.handshakes, 1);
+    assert_int_equal(the_tls.handshakes, 1);
     scene_end();
 }
 
@@ -93,21 +93,21 @@ TEST(the_inbox_of_a_waiter_does_not_wait_for_the_other_handshake)
     server_stalls(STALL);
     run(STALL - 1);
 
-    assert_int_equal(the_dear.handshakes, 3);
+    assert_int_equal(the_tls.handshakes, 3);
     scene_end();
 }
 
 TEST(the_next_call_finishes_a_handshake)
 {
     for (int wait_ms = 0; wait_ms <= 100; wait_ms += 100) {
-        dlock_factory *factory = dear_begin(NULL);
+        dlock_factory *factory = tls_begin(NULL);
         dlock_lock lock = DLOCK_INIT;
         server_stalls(STALL);
         assert_false(dlock_acquire(factory, &lock, "k", &(dlock_options){.wait_ms = wait_ms}));
         world_sleep(&the_world, 2 * STALL);
 
         works_again(factory, "k");
-        assert_int_equal(the_dear.handshakes, 1);
+        assert_int_equal(the_tls.handshakes, 1);
         scene_end();
     }
 }
@@ -125,20 +125,20 @@ TEST(a_caller_keeps_its_connection_after_a_usual_pause)
 
     run(STALL);
     works_again(factory, "k");
-    assert_int_equal(the_dear.handshakes, 0);
+    assert_int_equal(the_tls.handshakes, 0);
     scene_end();
 }
 
 TEST(only_a_caller_that_pauses_waits_for_the_first_reply_after_a_handshake)
 {
     for (int pauses = 0; pauses < 2; pauses++) {
-        dlock_factory *factory = dear_begin(NULL);
+        dlock_factory *factory = tls_begin(NULL);
         world_fault(&the_world, FAULT_STOP, ASK)->delay_ms = 3 * STALL;
         attempt_fails(factory);
         run(pauses ? STALL : TIMEOUT);
         attempt_fails(factory);
 
-        assert_int_equal(the_dear.handshakes, pauses ? 1 : 2);
+        assert_int_equal(the_tls.handshakes, pauses ? 1 : 2);
         run(3 * STALL);
         scene_end();
     }
@@ -154,7 +154,7 @@ TEST(a_server_that_has_replied_late_gets_more_time)
     server_stalls(2 * TIMEOUT);
     attempt_fails(factory);
     works_again(factory, "k");
-    assert_int_equal(the_dear.handshakes, 0);
+    assert_int_equal(the_tls.handshakes, 0);
 
     world_sleep(&the_world, DLOCKI_PARKED_MS);
     proxy_swallows(0);
@@ -171,14 +171,14 @@ static void attempts_fail_for(dlock_factory *factory, int64_t span)
 
 TEST(a_late_handshake_earns_ten_seconds_for_the_first_reply)
 {
-    dlock_factory *factory = dear_begin(NULL);
+    dlock_factory *factory = tls_begin(NULL);
     server_stalls(2 * TIMEOUT);
     attempt_fails(factory);
     run(TIMEOUT);
 
     reply_late(DLOCKI_COMMAND_ROLE, 10000);
     attempts_fail_for(factory, 10000);
-    assert_int_equal(the_dear.handshakes, 1);
+    assert_int_equal(the_tls.handshakes, 1);
     scene_end();
 }
 
@@ -195,7 +195,7 @@ TEST(an_old_socket_that_answers_shows_that_the_server_is_only_busy)
     run(STALL);
 
     works_again(factory, "k");
-    assert_int_equal(the_dear.handshakes, 1);
+    assert_int_equal(the_tls.handshakes, 1);
     scene_end();
 }
 
@@ -209,7 +209,7 @@ TEST(late_replies_show_that_a_server_does_not_hang)
 
     struct call *call = ask_for(0, PATIENT);
     assert_succeeds(6 * STALL, call);
-    assert_int_equal(the_dear.handshakes, 0);
+    assert_int_equal(the_tls.handshakes, 0);
     scene_end();
 }
 
@@ -226,7 +226,7 @@ TEST(fail_open_does_not_wait_for_a_parked_socket)
 
 TEST(an_attempt_whose_steps_are_slow_only_in_sum_counts_as_late)
 {
-    dlock_factory *factory = dear_begin(NULL);
+    dlock_factory *factory = tls_begin(NULL);
     the_world.latency_ms = TIMEOUT / 2 - SETTLE;
     server_restarts(&the_world);   /* a missing script costs one more round trip */
     attempt_fails(factory);
@@ -248,7 +248,7 @@ static dlock_factory *subscribed(void)
         crowd_release(holder_in(0, BUSY_CALLER));
         run(STALL);
     }
-    the_dear.handshakes = 0;
+    the_tls.handshakes = 0;
     return factory;
 }
 
@@ -267,7 +267,7 @@ TEST(a_timeout_keeps_the_inbox)
         assert_true(dlock_is_acquired(gives_up ? &holder_in(0, BUSY_CALLER)->lock : &call->lock));
         run(SETTLE);
         assert_int_equal(world_inbox_count(&the_world), 1);
-        assert_int_equal(the_dear.handshakes, 0);
+        assert_int_equal(the_tls.handshakes, 0);
         scene_end();
     }
 }
@@ -316,7 +316,7 @@ TEST(a_message_under_the_old_subscription_is_no_protocol_error)
     assert_succeeds(SETTLE, waiter);
     run(STALL);
     assert_int_equal(world_inbox_count(&the_world), 1);
-    assert_int_equal(the_dear.handshakes, 1);
+    assert_int_equal(the_tls.handshakes, 1);
     scene_end();
 }
 
@@ -334,7 +334,7 @@ TEST(a_late_grant_is_undone_and_answers_no_later_call)
     dlock_lock lock = DLOCK_INIT;
     ghost_hold(&the_world, "k", AGES);
     assert_no(dlock_acquire(factory, &lock, "k", ONCE), &lock, DLOCK_BUSY);
-    assert_int_equal(the_dear.handshakes, 0);
+    assert_int_equal(the_tls.handshakes, 0);
     scene_end();
 }
 
@@ -401,7 +401,7 @@ TEST(a_parked_socket_of_no_use_costs_no_call)
             run(2 * SETTLE);
         }
         assert_in_range(pair_ms(factory, "k"), 1, SETTLE);
-        assert_int_equal(the_dear.handshakes, 1);
+        assert_int_equal(the_tls.handshakes, 1);
         scene_end();
     }
 }
@@ -438,7 +438,7 @@ TEST(a_greeting_that_was_sent_in_part_is_not_parked)
 TEST(a_login_is_repeated_only_if_its_late_reply_is_an_error)
 {
     for (int fails = 0; fails < 2; fails++) {
-        dlock_factory *factory = dear_begin("redis://model/3");
+        dlock_factory *factory = tls_begin("redis://model/3");
         struct fault *late =
             world_fault(&the_world, fails ? FAULT_ANSWER : FAULT_DELAY, DLOCKI_COMMAND_SELECT);
         late->text = SAYS_LATER;
@@ -460,7 +460,7 @@ TEST(a_dead_path_is_replaced_at_the_first_timeout)
     connected();
     struct call *holder = renewing(LONG_LEASE);
     proxy_swallows(0);
-    the_dear.is_dead = true;
+    the_tls.is_dead = true;
     seen_next(EXTEND);
     run(TIMEOUT + SETTLE);
 
@@ -477,17 +477,17 @@ TEST(a_socket_that_had_worked_is_replaced_after_five_seconds)
     run(5000 + BOUND);
 
     assert_true(dlock_remaining_ms(&holder->lock) > LONG_LEASE - BOUND);
-    assert_int_equal(the_dear.handshakes, 2);
+    assert_int_equal(the_tls.handshakes, 2);
     scene_end();
 }
 
-static bool survives_proxy(bool is_dear, int64_t lease_ms, int64_t outage_ms)
+static bool survives_proxy(bool has_tls, int64_t lease_ms, int64_t outage_ms)
 {
-    dear_begin(NULL);
-    the_dear.kernel.shake = is_dear ? dear_shake : NULL;
+    tls_begin(NULL);
+    the_tls.kernel.shake = has_tls ? tls_shake : NULL;
     struct call *holder = renewing(lease_ms);
     proxy_swallows(outage_ms);
-    the_world.addresses[0].delay_ms = is_dear ? 0 : DLOCKI_NEVER;   /* the same timeouts */
+    the_world.addresses[0].delay_ms = has_tls ? 0 : DLOCKI_NEVER;   /* the same timeouts */
     run(outage_ms);
     the_world.addresses[0].delay_ms = 0;
     run(lease_ms);
@@ -530,8 +530,8 @@ TEST(an_extend_gets_new_sockets_while_the_server_may_have_the_lock)
     hold(factory, &lock);
     world_sleep(&the_world, LEASE / 2);
     world_fault(&the_world, FAULT_MUTE, EXTEND);
-    the_dear.swallows_until = the_world.now + LEASE / 2;
-    while (the_world.now < the_dear.swallows_until) {
+    the_tls.swallows_until = the_world.now + LEASE / 2;
+    while (the_world.now < the_tls.swallows_until) {
         assert_false(dlock_extend(&lock, 0));
     }
 
@@ -543,13 +543,13 @@ TEST(a_waiter_keeps_the_handshake_of_its_inbox)
 {
     connected();
     ghost_hold(&the_world, "k", AGES);
-    the_dear.swallows_until = DLOCKI_NEVER;
+    the_tls.swallows_until = DLOCKI_NEVER;
     start(PATIENT);
     server_stalls(15000);
-    the_dear.swallows_until = 0;
+    the_tls.swallows_until = 0;
     run(15000);
 
-    assert_int_equal(the_dear.handshakes, 2);
+    assert_int_equal(the_tls.handshakes, 2);
     scene_end();
 }
 
@@ -557,7 +557,7 @@ TEST(a_new_id_keeps_the_parked_handshake_of_an_inbox)
 {
     connected();
     ghost_hold(&the_world, "k", AGES);
-    the_dear.swallows_until = the_world.now + TIMEOUT;
+    the_tls.swallows_until = the_world.now + TIMEOUT;
     ask_for(0, &(dlock_options){.wait_ms = TIMEOUT});
     run(STALL);
 
@@ -565,7 +565,7 @@ TEST(a_new_id_keeps_the_parked_handshake_of_an_inbox)
     start(PATIENT);
     run(STALL);
 
-    assert_int_equal(the_dear.handshakes, 2);
+    assert_int_equal(the_tls.handshakes, 2);
     scene_end();
 }
 
@@ -646,7 +646,7 @@ TEST(a_busy_caller_abandons_less_as_an_outage_lasts)
     }
 
     static const int waits_ms[] = {TIMEOUT, 5000, 10000, 20000, 30000, 30000};
-    assert_int_equal(the_dear.handshakes, 6);
+    assert_int_equal(the_tls.handshakes, 6);
     for (int i = 0; i < 6; i++) {
         int64_t waited_ms = the_world.connected_at[i + 1] - the_world.connected_at[i];
         assert_in_range(waited_ms, waits_ms[i], waits_ms[i] + BOUND);
@@ -684,8 +684,8 @@ static int resolve_moved(void *world, const char *host, int port, dlocki_address
 
 TEST(the_sockets_of_old_addresses_make_room_for_a_new_handshake)
 {
-    dlock_factory *factory = dear_begin(NULL);
-    the_dear.kernel.resolve = resolve_moved;
+    dlock_factory *factory = tls_begin(NULL);
+    the_tls.kernel.resolve = resolve_moved;
     the_world.address_count = 4;
     proxy_swallows(AGES);
     for (moves = 0; moves < 10; moves++) {
@@ -694,15 +694,15 @@ TEST(the_sockets_of_old_addresses_make_room_for_a_new_handshake)
     assert_true(the_world.open_sockets >= DLOCKI_PARKED_MAX);
 
     the_world.address_count = 1;
-    the_dear.swallows_until = 0;
-    the_dear.handshakes = 0;
+    the_tls.swallows_until = 0;
+    the_tls.handshakes = 0;
     server_stalls(STALL);
     attempt_fails(factory);
     run(STALL);
 
     works_again(factory, "k");
     assert_int_equal(seen_count(DLOCKI_COMMAND_ROLE), 1);   /* so it was resumed */
-    assert_int_equal(the_dear.handshakes, 2);               /* and the long silence costs one */
+    assert_int_equal(the_tls.handshakes, 2);               /* and the long silence costs one */
     scene_end();
 }
 
@@ -715,7 +715,7 @@ TEST(a_forked_child_closes_parked_sockets_without_a_reset)
     attempt_fails(factory);
     attempt_fails(factory);
 
-    the_dear.is_dead = true;
+    the_tls.is_dead = true;
     the_world.pid++;
     world_close(&the_world, factory);
     assert_int_equal(the_world.aborts, 0);
@@ -723,9 +723,9 @@ TEST(a_forked_child_closes_parked_sockets_without_a_reset)
 
 TEST(a_handshake_that_has_not_arrived_is_reset)
 {
-    dlock_factory *factory = dear_begin(NULL);
+    dlock_factory *factory = tls_begin(NULL);
     proxy_swallows(TIMEOUT);
-    the_dear.is_dead = true;
+    the_tls.is_dead = true;
     attempt_fails(factory);
 
     assert_int_equal(the_world.aborts, 1);
@@ -734,7 +734,7 @@ TEST(a_handshake_that_has_not_arrived_is_reset)
 
 TEST(without_memory_a_socket_is_closed)
 {
-    dlock_factory *factory = dear_begin(NULL);
+    dlock_factory *factory = tls_begin(NULL);
     factory->alloc = no_memory;
     server_stalls(BOUND);
     attempt_fails(factory);

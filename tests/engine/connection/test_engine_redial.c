@@ -1,7 +1,7 @@
 /* One address leads new TLS connections to the master, which hangs, is replaced, and wakes. */
 #include "tests/harness/scripted/several.h"
 #include "tests/engine/calls.h"
-#include "tests/harness/scripted/dear.h"
+#include "tests/harness/scripted/fake_tls.h"
 
 enum { OLD, NEW };
 enum { STALL = 3000, LONG_STALL = 12000, LONG_LEASE = 30000 };
@@ -23,8 +23,8 @@ static dlock_factory *service_begin(enum report report)
     crowd_begin(0, LATENCY);
     several_begin(2);
     the_crowd.meddled = true;   /* its judge knows only one server */
-    dlock_factory *factory = made_dear(join("redis://s0", NULL));
-    the_dear.kernel.connect = connect_to_master;
+    dlock_factory *factory = with_fake_tls(join("redis://s0", NULL));
+    the_tls.kernel.connect = connect_to_master;
     master = OLD;
 
     struct model_switches *old = world_switches(on(OLD));
@@ -121,7 +121,7 @@ TEST(a_stall_costs_one_handshake_unless_there_was_no_replica)
 
         several_continue(OLD);
         assert_succeeds(STALL, call);
-        assert_int_equal(the_dear.handshakes, report == NEVER_HAD_ONE ? 1 : 2);
+        assert_int_equal(the_tls.handshakes, report == NEVER_HAD_ONE ? 1 : 2);
         service_end();
     }
 }
@@ -225,7 +225,7 @@ TEST(a_redial_resumes_no_socket_at_another_address_of_the_balancer)
     server_at(NEW)->name = "s0";
     struct call *call = ask_for(0, POLLS);
     hang(STALL);
-    assert_int_equal(the_dear.handshakes, 2);
+    assert_int_equal(the_tls.handshakes, 2);
 
     fail_over();
     several_stop(NEW);   /* so the redial goes on to the second address */
@@ -278,7 +278,7 @@ TEST(the_servers_of_a_quorum_are_dialled_again_if_they_have_replicas)
     crowd_begin(0, LATENCY);
     several_begin(3);
     the_crowd.meddled = true;
-    works_again(made_dear(join("redis://s0 redis://s1 redis://s2", NULL)), "other");
+    works_again(with_fake_tls(join("redis://s0 redis://s1 redis://s2", NULL)), "other");
     world_switches(on(0))->replicas = 1;
 
     server_stalls(STALL);

@@ -1,7 +1,7 @@
 /* Several processes are started from one snapshot of a process that has opened its factory. Up to
  * the snapshot they get the same random bytes, and so have the same memory. */
 #include "tests/engine/names/pods.h"
-#include "tests/harness/scripted/dear.h"
+#include "tests/harness/scripted/fake_tls.h"
 
 enum { COPIES = 3, ID = 16 };
 
@@ -32,7 +32,7 @@ static void copies_begin(int past)
         the_world.seed = snapshot;
         dlock_factory *factory = join(NULL, NULL);
         if (past == WORKED_WITH_SIDECAR) {
-            made_dear(factory);
+            with_fake_tls(factory);
         }
         original_runs(i, past);
         assert_string_equal(the_crowd.factories[i]->id, the_crowd.factories[0]->id);
@@ -233,7 +233,7 @@ TEST(after_a_timeout_a_new_inbox_gets_a_new_id)
 {
     char before[ID + 1];
     char after[ID + 1];
-    made_dear(crowd_begin(1, LATENCY)->factories[0]);
+    with_fake_tls(crowd_begin(1, LATENCY)->factories[0]);
     id_of_next_lock("k", before);
     run(2000);
     proxy_swallows(0);

@@ -3,7 +3,7 @@
 #define NAMES_REAL_MOVES
 
 #include "tests/engine/names/wrong_answers.h"
-#include "tests/harness/scripted/dear.h"
+#include "tests/harness/scripted/fake_tls.h"
 
 TEST(the_scout_tries_each_address)
 {
@@ -68,7 +68,7 @@ TEST(a_holder_that_seldom_extends_follows_a_move)
 /* Each call has returned before the scout is connected, so the next one begins the handshake. */
 TEST(a_handshake_that_no_call_has_driven_does_not_time_out)
 {
-    dlock_factory *factory = made_dear(begin("redis://db"));
+    dlock_factory *factory = with_fake_tls(begin("redis://db"));
     works_again(factory, "k");
     dns.takes_ms = 20;
     server_at(NEW)->delay_ms = 500;

@@ -1,6 +1,6 @@
 /* A holder on a quorum acquires the servers that it lacks, but that never undoes a break. */
 #include "tests/engine/quorum/quorum.h"
-#include "tests/harness/scripted/dear.h"
+#include "tests/harness/scripted/fake_tls.h"
 
 enum { DAY = 24 * HOUR, ROUNDED = 1000 /* a server's uptime */ };
 
@@ -376,7 +376,7 @@ TEST(an_earlier_break_does_not_hide_a_later_one)
 
 static void ask_again(struct call *call)
 {
-    if (the_world.now < the_dear.swallows_until + 2 * BOUND &&
+    if (the_world.now < the_tls.swallows_until + 2 * BOUND &&
         dlock_why(&call->lock)->code == DLOCK_UNREACHABLE) {
         crowd_start(call, "k", ONCE);
     }
@@ -386,7 +386,7 @@ static void ask_again(struct call *call)
  * then renewed last, and hides the short one. */
 TEST(an_ending_lease_gets_new_sockets_although_another_call_dials)
 {
-    made_dear(quorum_begin("...", 1));
+    with_fake_tls(quorum_begin("...", 1));
     struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = 15000, .auto_renew = true});
     dismiss_judge();   /* it knows only one key */
     for (char key[] = "a"; key[0] < 'f'; key[0]++) {

@@ -6,9 +6,9 @@
 #include "protocol/verdicts.h"
 #include "factory/factory.h"
 #include "net/link_state.h"
-#include "net/addresses.h"
+#include "net/dns/addresses.h"
 #include "net/flights.h"
-#include "net/trust.h"
+#include "net/dns/trust.h"
 
 enum dlocki_finding {
     DLOCKI_FOUND_NOTHING,      /* no master that we can use                             */

@@ -2,8 +2,8 @@
  *
  * A new connection cannot help if the server is slow. It can if a proxy has lost its server, or has
  * forgotten the connection, and the two look the same. So a link does give a silent socket up, but
- * it waits longer each time: the longer an outage lasts, the less work is abandoned. The outage ends
- * when a new socket works at once, or after 30 s without a timeout. */
+ * it waits longer each time: the longer an outage lasts, the less work is abandoned. The outage
+ * ends when a new socket works at once, or after 30 s without a timeout. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -14,18 +14,18 @@
 #include "net/link_state.h"
 
 /* What needs the link. The most urgent one counts. */
-enum dlocki_haste {
-    DLOCKI_HASTE_NONE,
-    DLOCKI_HASTE_PROVEN,        /* none either, but the socket had served locks               */
-    DLOCKI_HASTE_CALL,          /* a call that is short of time                               */
-    DLOCKI_HASTE_LAST_CHANCE,   /* a close, or a lease near its end: by default, within 3.5 s */
-    DLOCKI_HASTE_COUNT
+enum dlocki_urgency {
+    DLOCKI_URGENCY_NONE,
+    DLOCKI_URGENCY_PROVEN,        /* none either, but the socket had served locks               */
+    DLOCKI_URGENCY_CALL,          /* a call that is short of time                               */
+    DLOCKI_URGENCY_LAST_CHANCE,   /* a close, or a lease near its end: by default, within 3.5 s */
+    DLOCKI_URGENCY_COUNT
 };
 
 enum { DLOCKI_PATIENCE_STEPS = 5 };
 
 /* A socket that has been silent for this long is given up. */
-static const int32_t dlocki_patience_ms[DLOCKI_HASTE_COUNT][DLOCKI_PATIENCE_STEPS] = {
+static const int32_t dlocki_patience_ms[DLOCKI_URGENCY_COUNT][DLOCKI_PATIENCE_STEPS] = {
     /* clang-format off */
     /*                 1st    2nd    3rd    4th    later sockets */
     /* NONE        */ {20000, 30000, 30000, 30000, 30000},
@@ -109,7 +109,7 @@ static bool dlocki_call_is_short_of_time(const dlocki_link *link, const dlocki_r
 }
 
 /* Between two renewals, no list has the parts of a quorum lock, so the parent speaks for them. It
- * does so only if its renewal has failed: a silent minority is no reason for haste. */
+ * does so only if its renewal has failed: a silent minority is not urgent. */
 static bool dlocki_quorum_lease_is_ending(const dlocki_record *lock)
 {
     bool is_parent = lock->_home->link_count == 0;
@@ -117,44 +117,44 @@ static bool dlocki_quorum_lease_is_ending(const dlocki_record *lock)
     return is_parent && has_failed && dlocki_lease_is_ending(lock);
 }
 
-static int dlocki_lock_haste(const dlocki_link *link, const dlocki_record *lock)
+static int dlocki_lock_urgency(const dlocki_link *link, const dlocki_record *lock)
 {
     if (dlocki_quorum_lease_is_ending(lock)) {
-        return DLOCKI_HASTE_LAST_CHANCE;
+        return DLOCKI_URGENCY_LAST_CHANCE;
     }
     if (lock->_home != link->node || lock->_whole == NULL) {
-        return DLOCKI_HASTE_NONE;
+        return DLOCKI_URGENCY_NONE;
     }
     if (dlocki_lease_is_ending(lock)) {
-        return DLOCKI_HASTE_LAST_CHANCE;
+        return DLOCKI_URGENCY_LAST_CHANCE;
     }
-    return dlocki_call_is_short_of_time(link, lock) ? DLOCKI_HASTE_CALL : DLOCKI_HASTE_NONE;
+    return dlocki_call_is_short_of_time(link, lock) ? DLOCKI_URGENCY_CALL : DLOCKI_URGENCY_NONE;
 }
 
 /* Commands wait for their own link, and for the sentinels while the master is unknown. */
-static int dlocki_link_haste(const dlocki_link *link)
+static int dlocki_link_urgency(const dlocki_link *link)
 {
     const dlock_factory *factory = link->node->factory;
     bool seeks_master = !dlocki_is_server_link(link) && !link->node->is_found;
     if (!dlocki_is_command_link(link) && !seeks_master) {
-        return DLOCKI_HASTE_NONE;
+        return DLOCKI_URGENCY_NONE;
     }
 
     const dlocki_list *lists[2] = {&factory->handles.held, &factory->handles.pending};
-    int haste = factory->closing ? DLOCKI_HASTE_LAST_CHANCE : DLOCKI_HASTE_NONE;
+    int urgency = factory->closing ? DLOCKI_URGENCY_LAST_CHANCE : DLOCKI_URGENCY_NONE;
     for (int i = 0; i < 2; i++) {
         DLOCKI_EACH_LOCK (lock, _in_phase, lists[i]->first) {
-            haste = (int)dlocki_most(haste, dlocki_lock_haste(link, lock));
+            urgency = (int)dlocki_most(urgency, dlocki_lock_urgency(link, lock));
         }
     }
-    return haste;
+    return urgency;
 }
 
-static bool dlocki_patience_is_over(const dlocki_link *link, int haste)
+static bool dlocki_patience_is_over(const dlocki_link *link, int urgency)
 {
-    int least = link->session.was_proven ? DLOCKI_HASTE_PROVEN : DLOCKI_HASTE_NONE;
+    int least = link->session.was_proven ? DLOCKI_URGENCY_PROVEN : DLOCKI_URGENCY_NONE;
     int64_t silent_ms = link->node->factory->now - link->session.silent_since;
-    return silent_ms >= dlocki_patience_ms[dlocki_most(haste, least)][link->given_up];
+    return silent_ms >= dlocki_patience_ms[dlocki_most(urgency, least)][link->given_up];
 }
 
 /* Has a call begun since the command link resumed its socket, and would it have dialled? */
@@ -164,7 +164,7 @@ static bool dlocki_newcomer_is_impatient(const dlocki_link *link)
         dlocki_item *last = link->node->unsent[i].last;
         const dlocki_record *lock = last != NULL ? DLOCKI_LOCK(last, _in_unsent) : NULL;
         if (lock != NULL && lock->_arrival > link->opened_for &&
-            dlocki_patience_is_over(link, dlocki_lock_haste(link, lock))) {
+            dlocki_patience_is_over(link, dlocki_lock_urgency(link, lock))) {
             return true;
         }
     }

@@ -7,14 +7,15 @@
  * master that has just woken still lists the one that has left.
  *
  * The handshakes of many such clients cause the next silence. So with each redial a link tolerates
- * a longer one, until a socket has worked for 3 s, or the outage ends as in net/patience.h. */
+ * a longer one, until a socket has worked for 3 s, or the outage ends as in
+ * net/reuse/patience.h. */
 #pragma once
 #include "base/config.h"
 #include "base/scan.h"
 #include "machine/phases.h"
 #include "factory/factory.h"
 #include "net/link_state.h"
-#include "net/parking.h"
+#include "net/reuse/parking.h"
 
 /* What the server's reply to INFO replication says about a failover. */
 enum dlocki_failover_risk {
