@@ -561,11 +561,11 @@ TEST(a_new_id_keeps_the_parked_handshake_of_an_inbox)
     ask_for(0, &(dlock_options){.wait_ms = TIMEOUT});
     run(STALL);
 
-    socket_hang_up(&the_world, socket_at(&the_world, the_crowd.factories[0]->node.link.fd), false);
+    the_crowd.factories[0]->id_is_due = true;
     start(PATIENT);
     run(STALL);
 
-    assert_int_equal(the_tls.handshakes, 2);
+    assert_int_equal(the_tls.handshakes, 1);
     scene_end();
 }
 
