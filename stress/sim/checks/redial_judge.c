@@ -26,19 +26,13 @@ static struct outage *outage_of(struct world *world, const struct socket *socket
 
 /* An outage is over after 30 s without a timeout, or when a socket has worked for 3 s. Clocks
  * drift, so the judge knows the client's count only between two bounds. */
-static void outage_restart_if_over(const struct world *world, struct outage *outage,
-                                   const struct socket *socket)
+static void outage_end_after(struct outage *outage, int64_t needed_us, int64_t at_most_us,
+                             int64_t at_least_us)
 {
-    const struct session *session = &socket->session;
-    int64_t rest_us = world->now - outage->timed_out_at;
-
-    int64_t answered_us = socket->proven ? session->read_at - outage->caught_up_at : 0;
-    if (rest_us >= PATIENCE_MOST_US / 50 * 49 || answered_us >= RECOVERED_US / 50 * 49) {
+    if (at_most_us >= needed_us / 50 * 49) {
         outage->redials = 0;
     }
-
-    int64_t worked_us = session->works_since > 0 ? session->read_at - session->works_since : 0;
-    if (rest_us >= PATIENCE_MOST_US / 50 * 51 || worked_us >= RECOVERED_US / 50 * 51) {
+    if (at_least_us >= needed_us / 50 * 51) {
         outage->redials_at_most = 0;
     }
 }
@@ -51,7 +45,8 @@ void redial_note_timeout(struct world *world, struct socket *socket)
         return;
     }
 
-    outage_restart_if_over(world, outage, socket);
+    int64_t rest_us = world->now - outage->timed_out_at;
+    outage_end_after(outage, PATIENCE_MOST_US, rest_us, rest_us);
     outage->timed_out_at = world->now;
 
     if (outage->unanswered_since == 0) {
@@ -130,6 +125,9 @@ void redial_note_read(struct world *world, struct socket *socket)
         socket->session.works_since = world->now;
     }
     if (socket->proven) {
+        int64_t works_since = socket->session.works_since;
+        outage_end_after(outage, RECOVERED_US, world->now - outage->caught_up_at,
+                         works_since > 0 ? world->now - works_since : 0);
         outage->silent_since = 0;
     }
 }

@@ -133,7 +133,8 @@ static bool tolerates_after_a_recovery(struct world *world, bool excuse)
     world->is_strict = false;
     world->clients[0].outages[0].redials_at_most = 1;
     socket->session.works_since = world->now - (excuse ? 2 : 4) * SECOND;
-    socket->session.read_at = world->now;
+    socket->session.has_timed_out = socket->used = socket->proven = true;
+    session_note_read(world, socket);
 
     service_move(world);
     time_out(world, socket);
