@@ -161,6 +161,7 @@ static inline int server_reply(struct world *world, const struct socket *socket,
     case DLOCKI_COMMAND_EXTEND:
         return snprintf(line, size, ":%d\r\n", extends[how & 7]);
     case DLOCKI_COMMAND_RELEASE:
+    case DLOCKI_COMMAND_STEP_OUT:
     case DLOCKI_COMMAND_BREAK:
         return snprintf(line, size, ":%d\r\n", flags[how & 7]);
     case DLOCKI_COMMAND_INSPECT:
