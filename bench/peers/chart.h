@@ -4,6 +4,7 @@
 #ifndef PEERS_CHART_H
 #define PEERS_CHART_H
 
+#include "../gnuplot.h"
 #include "results.h"
 
 #include <cmath>
@@ -175,22 +176,9 @@ struct chart {
 constexpr chart ALL_PANELS = {"1000,620", plot_panels};
 constexpr chart BARS = {"680,290", plot_bars};
 
-/* Draws nothing if the path is empty. False: gnuplot has said why. */
 inline bool draw(const chart &wanted, const std::string &path, const results &found)
 {
-    if (path.empty()) {
-        return true;
-    }
-    FILE *gnuplot = popen("gnuplot", "we"); /* NOLINT(cert-env33-c): the command is a constant */
-    if (gnuplot == nullptr) {
-        return false;
-    }
-    fprintf(gnuplot,
-            "set terminal svg size %s font 'sans-serif,13' background 'white'\n"
-            "set output \"%s\"\n",
-            wanted.size, path.c_str());
-    wanted.plot(gnuplot, found);
-    return pclose(gnuplot) == 0;
+    return bench::draw(path, wanted.size, [&](FILE *gnuplot) { wanted.plot(gnuplot, found); });
 }
 
 }  // namespace peers
