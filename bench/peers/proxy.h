@@ -16,6 +16,7 @@ extern "C" {
 }
 
 #include <deque>
+#include <list>
 
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -57,26 +58,72 @@ public:
         return start(server_port, trip_us / 2);
     }
 
+    /* The same again, for connections with many commands under way. Otherwise the relay reads
+     * nothing while it delays earlier bytes, which can double the delay of the later ones. */
+    bool start_pipelined(int server_port, int trip_us)
+    {
+        is_pipelined_ = true;
+        relay_.on_open = drop_old_packets;
+        return start_both_ways(server_port, trip_us);
+    }
+
     int port() const { return port_; }
     double processor_seconds() const { return process_.processor_seconds(); }
 
 private:
     enum { CONNECTIONS = 256 };
 
-    void delay(stream *bytes)
+    /* Delayed bytes that were taken out of the relay. They are lost if their connection ends. */
+    struct packet {
+        int64_t due;
+        pair *both;
+        int to;
+        std::string bytes;
+    };
+
+    void delay(pair *both, stream *read)
     {
-        bytes->due = relay_clock_us() + delay_us_;
-        due_.push_back(bytes->due);
+        due_.push_back(relay_clock_us() + delay_us_);
+        if (is_pipelined_) {
+            packets_.push_back({due_.back(), both, read->to, {read->bytes, read->length}});
+            read->length = 0;
+        } else {
+            read->due = due_.back();
+        }
+    }
+
+    /* A new connection reuses the pair of a closed one. */
+    static void drop_old_packets(void *self, pair *both)
+    {
+        auto is_old = [both](const packet &each) { return each.both == both; };
+        static_cast<proxy *>(self)->packets_.remove_if(is_old);
+    }
+
+    static bool send_whole(const packet &next)
+    {
+        ssize_t sent = send(next.to, next.bytes.data(), next.bytes.size(), MSG_NOSIGNAL);
+        return sent == static_cast<ssize_t>(next.bytes.size());
+    }
+
+    void send_due_packets()
+    {
+        while (!packets_.empty() && packets_.front().due <= relay_.now) {
+            const packet &next = packets_.front();
+            if (next.both->used && !send_whole(next)) {
+                relay_disconnect(&relay_, next.both);
+            }
+            packets_.pop_front();
+        }
     }
 
     static void delay_request(void *self, pair *both)
     {
-        static_cast<proxy *>(self)->delay(&both->up);
+        static_cast<proxy *>(self)->delay(both, &both->up);
     }
 
     static void delay_reply(void *self, pair *both)
     {
-        static_cast<proxy *>(self)->delay(&both->down);
+        static_cast<proxy *>(self)->delay(both, &both->down);
     }
 
     void run()
@@ -92,6 +139,7 @@ private:
         }
         for (;;) {
             relay_run(&relay_, 0);
+            send_due_packets();
             wait_for_work();
         }
     }
@@ -110,6 +158,8 @@ private:
 
     relay relay_ = {};
     std::deque<int64_t> due_;   /* when the delayed bytes are due, the earliest first */
+    std::list<packet> packets_;
+    bool is_pipelined_ = false;
     int delay_us_ = 0;
     int port_ = 0;
     bench::children process_;
