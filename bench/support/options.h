@@ -19,15 +19,20 @@ struct settings {
     const char *url = nullptr;
     bool tcp = false;
     bool check = false;
+    bool has_chart = false; /* set by a program that accepts --svg */
+    std::string svg;
 };
 
 /* False: the usage was wrong, or asked for; *status is the exit status. */
 inline bool read_settings(int argc, char **argv, const char *usage, settings *wanted, int *status)
 {
-    static const option options[] = {
-        {"help", no_argument, nullptr, 'h'},      {"check", no_argument, nullptr, 'c'},
-        {"tcp", no_argument, nullptr, 't'},       {"seconds", required_argument, nullptr, 's'},
-        {"url", required_argument, nullptr, 'u'}, {nullptr, 0, nullptr, 0}};
+    static const option options[] = {{"help", no_argument, nullptr, 'h'},
+                                     {"check", no_argument, nullptr, 'c'},
+                                     {"tcp", no_argument, nullptr, 't'},
+                                     {"seconds", required_argument, nullptr, 's'},
+                                     {"url", required_argument, nullptr, 'u'},
+                                     {"svg", required_argument, nullptr, 'g'},
+                                     {nullptr, 0, nullptr, 0}};
     bool good = true;
     for (int letter; good && (letter = getopt_long(argc, argv, "+:", options, nullptr)) != -1;) {
         if (letter == 'h') {
@@ -44,6 +49,8 @@ inline bool read_settings(int argc, char **argv, const char *usage, settings *wa
             good = end != optarg && *end == '\0' && wanted->seconds > 0 && wanted->seconds < 1e6;
         } else if (letter == 'u') {
             wanted->url = optarg;
+        } else if (letter == 'g' && wanted->has_chart) {
+            wanted->svg = optarg;
         } else {
             good = false;
         }

@@ -98,6 +98,7 @@ public:
     }
 
     pid_t pid() const { return pid_; }
+    int port() const { return port_; }
     const std::string &url() const { return url_; }
     const std::string &error() const { return error_; }
     /* Whatever file stands there goes with it. */
