@@ -150,7 +150,9 @@ void line_read(struct server *server, const struct model_key *queue, const struc
         if (ticket->length <= OWNER_LENGTH) {
             continue;   /* litter */
         }
-        if (strncmp(ticket->bytes, order->owner, OWNER_LENGTH) == 0) {
+
+        bool is_own = strncmp(ticket->bytes, order->owner, OWNER_LENGTH) == 0;
+        if (is_own && order->command != COMMAND_STEP_OUT) {   /* that may serve its own ticket */
             own = ticket->score < own ? ticket->score : own;
         } else if (is_heard(server, ticket->bytes)) {
             line_add(line, ticket->bytes, ticket_limit(strrchr(ticket->bytes, ' ') + 1),

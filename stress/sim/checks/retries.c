@@ -24,6 +24,7 @@ void judge_wait_begins(struct hand *hand)
     hand->score = 0;
     hand->own[0] = 0;
     hand->lined_up = false;
+    hand->stepped_out = false;
     judge_first(hand->client->world, hand, false);
 }
 
@@ -45,7 +46,8 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
     /* With one attempt, dlock_acquire_all looks at a busy key again after a pause of its own. */
     bool looks_again =
         hand->asks == ASKS_SEVERAL && options->retry_count == 0 && options->wait_ms == 0;
-    if (!options->no_queue && !looks_again && place == 0) {
+    bool wants_place = !options->no_queue && !looks_again && !hand->stepped_out;
+    if (wants_place && place == 0) {
         hand->asks_by = world->now + slack_us;
         return;
     }

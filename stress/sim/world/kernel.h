@@ -73,7 +73,8 @@ enum command {
     COMMAND_GIVE_BACK,
     COMMAND_EXTEND,
     COMMAND_INSPECT,
-    COMMAND_BREAK
+    COMMAND_BREAK,
+    COMMAND_STEP_OUT
 };
 struct order {
     struct request request;
