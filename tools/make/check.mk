@@ -4,8 +4,8 @@
 # - The random suites get 2,000 seeds, in the debug build. One test drops 2,000 handles instead of a
 #   million. Each variant of the header's macros gets one compiler.
 # - `lint` leaves gcc's optimizer to the release programs where it can.
-# - The simulator runs 500 plain lives, 100 with TLS, 100 with one address, and 280 of each other
-#   kind.
+# - The simulator runs 400 plain lives, 100 with TLS, 100 with one address, 40 with a hot key, and
+#   280 of each other kind.
 # - `test-programs` runs 60 programs per sanitizer, and `test-cxx` two of its six variants.
 # - `test-releases` tries the first and the last release.
 # - Each fuzzer tries at most 2,000 inputs, with a fixed seed.
@@ -61,13 +61,14 @@ CHECK_COMPUTING := \
     $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 280 $(kind)') \
     'tls: build/release/sim --seeds 100 --tls' \
     'one-address: build/release/sim --seeds 100 --one-address' \
-    'plain: build/release/sim --seeds 500 --plain' \
+    'hot: build/release/sim --seeds 40 --hot' \
+    'plain: build/release/sim --seeds 400 --plain' \
     --computing '$(CHECK_REST)' tests/building/manual/commands.sh $(CHECK_REST_COMPUTING) \
     --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \
     --computing bench 'quick: $(BENCH_QUICK)' \
     --computing 'fuzz FUZZ_SECONDS=10' \
     $(foreach target,$(TARGETS),'$(target): fuzz/run.sh build/check-fuzz $(target)') \
-    --computing '$(CHECK_ASAN)' 'tests/stress/test_sim_short.sh build/check-asan/sim 56' \
+    --computing '$(CHECK_ASAN)' 'tests/stress/test_sim_short.sh build/check-asan/sim 54' \
     $(addprefix build/check-asan/,$(SLOW_ENGINE) \
     $(filter-out $(SLOW_ENGINE),$(call TESTS_IN,engine)))
 

@@ -442,6 +442,9 @@ void judge_told(struct hand *hand, enum doing was, bool answer)
     if (was == ASKING && hand->asks != ASKS_ADOPTION) {
         judge_duration(world, hand, answer);
     }
+    if (was == ASKING && world->hot.stands) {
+        judge_hot_acquire(world, hand, answer);
+    }
     if (was != ASKING && !answer) {
         judge_harm_failure(world, hand, why->code);
     }

@@ -24,6 +24,7 @@ void judge_wait_begins(struct hand *hand)
     hand->score = 0;
     hand->own[0] = 0;
     hand->lined_up = false;
+    hand->arrival = 0;
     hand->stepped_out = false;
     judge_first(hand->client->world, hand, false);
 }

@@ -134,12 +134,21 @@ static void hand_rest(struct hand *hand, int64_t least_us, int64_t most_us)
     hand->acts_at = hand->client->world->now + between(hand->client->world, least_us, most_us);
 }
 
+/* The hand has become idle. */
+static void hand_idle(struct hand *hand, int64_t most_us)
+{
+    struct world *world = hand->client->world;
+    hand->acts_at = world->hot.stands ? hot_asks_at(world) : world->now + pick(world, most_us + 1);
+}
+
 static void hand_hold(struct hand *hand)
 {
     struct world *world = hand->client->world;
     int64_t expiry_us = hand->options.expiry_ms * MS;
     int64_t span = one_in(world, 8) ? 2 * expiry_us : one_in(world, 2) ? expiry_us / 2 : 10 * MS;
-    if (hand->options.auto_renew) {
+    if (world->hot.stands) {
+        span = world->hot.hold_us;
+    } else if (hand->options.auto_renew) {
         bool long_work = hand->client->expiry_scale_ms >= SLOW_MS &&
                          hand->options.expiry_ms >= SLOW_MS / 2 && one_in(world, 16);
         span = long_work ? LONG_WORK : span * between(world, 1, 4);
@@ -185,7 +194,7 @@ void hand_told(dlock_lock *lock, bool answer, void *user)
     if (world->now % 2 == 0) {
         memset(lock, 0, sizeof *lock);   /* it may be freed now */
     }
-    hand_rest(hand, 0, one_in(world, 2) ? scale_us / 8 : scale_us * 2);
+    hand_idle(hand, one_in(world, 2) ? scale_us / 8 : scale_us * 2);
     if (world->calm && world->now < world->strict_at && !one_in(world, 4)) {
         hand->acts_at = most(hand->acts_at, world->strict_at);   /* nothing new is to be seen */
     }
@@ -220,6 +229,12 @@ static struct hand *other_hand(const struct hand *hand, enum doing doing)
     return NULL;
 }
 
+/* A cancel can always waste a grant, and calm lives with a hot key count the wasted ones. */
+static bool may_cancel(const struct hand *hand)
+{
+    return hand->asks == ASKS_ONE && !hand->client->world->hot.is_calm;
+}
+
 /* What is most delicate is what happens at the same time: somebody asks, and whoever holds the lock
  * gives it back; he does so, and somebody who waits gives up. */
 static void coincide(const struct hand *hand)
@@ -227,7 +242,7 @@ static void coincide(const struct hand *hand)
     struct world *world = hand->client->world;
     struct hand *other = other_hand(hand, hand->doing == ASKING ? HOLDING : ASKING);
     int64_t at = world->now + pick(world, 8 * world->servers[hand->server].latency_us);
-    if (other == NULL || other->asks != ASKS_ONE || !one_in(world, 8)) {
+    if (other == NULL || !may_cancel(other) || !one_in(world, 8)) {
         return;
     }
     if (other->doing == ASKING) {
@@ -275,7 +290,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->ousted = false;
     hand->broken_at = 0;
     hand_begin(hand, ASKING);
-    hand->cancel_at = asks == ASKS_ONE && one_in(world, 8)
+    hand->cancel_at = may_cancel(hand) && one_in(world, 8)
                           ? world->now + pick(world, client->expiry_scale_ms * MS * 2)
                           : NEVER;
     coincide(hand);
@@ -288,6 +303,20 @@ void hand_prepare(struct hand *hand, enum asks asks)
          (int)hand->options.retry_delay_ms, hand->options.no_queue ? ", no_queue" : "",
          hand->options.no_fence ? ", no_fence" : "", hand->options.auto_renew ? ", auto_renew" : "",
          hand->options.fail_open ? ", fail_open" : "");
+}
+
+static void hand_draw(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    if (world->hot.stands) {
+        hand->options = hot_options(hand);
+        return;
+    }
+
+    hand->options = draw_options(hand);
+    if (world->permits != 0) {
+        draw_sharing(world, &hand->options);
+    }
 }
 
 static void hand_ask(struct hand *hand)
@@ -305,10 +334,7 @@ static void hand_ask(struct hand *hand)
     } while (factory == NULL);
     hand->key = (int)pick(world, world->lock_count);
     key = lock_name(hand->key);
-    hand->options = draw_options(hand);
-    if (world->permits != 0) {
-        draw_sharing(world, &hand->options);
-    }
+    hand_draw(hand);
     if (client->blocks && client->hand_count > 1 && one_in(world, 2)) {
         several_acquire(client);
         return;
@@ -340,7 +366,8 @@ static void hand_leave(struct hand *hand)
 {
     struct world *world = hand->client->world;
     const struct client *client = hand->client;
-    bool may_forget = one_in(world, world->permits != 0 ? 6 : 16);
+    /* A forgotten lock would block a hot key for most of its short life. */
+    bool may_forget = !world->hot.stands && one_in(world, world->permits != 0 ? 6 : 16);
     if (may_forget && handle_drop(hand)) {
         hand->doing = IDLE;
         hand_rest(hand, 0, 2 * hand->options.expiry_ms * MS);
@@ -364,7 +391,7 @@ static void hand_leave(struct hand *hand)
     } else if (one_in(world, 4)) {   /* it is handed in, and the handle is free */
         (void)dlock_release_start(hand->lock, NULL, NULL);
         hand->doing = IDLE;
-        hand_rest(hand, 0, client->expiry_scale_ms * MS);
+        hand_idle(hand, client->expiry_scale_ms * MS);
     } else if (!dlock_release_start(hand->lock, hand_done, hand)) {
         hand_told(hand->lock, false, hand);
     }
@@ -551,16 +578,23 @@ static void client_enter_stack(void)
     client_live(entering);
 }
 
+static int draw_hand_count(const struct client *client)
+{
+    struct world *world = client->world;
+    if (client->blocks) {
+        return world->permits != 0 ? world->lock_count : 1;
+    }
+    return world->hot.stands ? HANDS : (int)between(world, 1, FEW_HANDS);
+}
+
 void client_begin(struct world *world, int number)
 {
     struct client *client = &world->clients[number];
     ucontext_t *context = &contexts[number];
     client->alive = true;
     client->pid = ++world->last_pid;
-    client->blocks = one_in(world, 3);
-    client->hand_count = !client->blocks       ? (int)between(world, 1, HANDS)
-                         : world->permits != 0 ? world->lock_count
-                                               : 1;
+    client->blocks = world->hot.stands ? number == 0 : one_in(world, 3);
+    client->hand_count = draw_hand_count(client);
     client->waits_until = world->now;
     client->no_epoch = world->fleet.stands && one_in(world, world->maintenance.is_alone ? 16 : 3);
     /* A quorum needs INFO, and so does a client that compares the run id with the sentinels'. */
@@ -578,7 +612,7 @@ void client_begin(struct world *world, int number)
         hand->lock = memset(&client->locks[i], 0, sizeof *hand->lock);
         hand->number = i;
         hand->cancel_at = NEVER;
-        hand_rest(hand, 0, client->expiry_scale_ms * MS);
+        hand_idle(hand, client->expiry_scale_ms * MS);
     }
     (void)getcontext(context);
     context->uc_stack.ss_sp = stacks[number];

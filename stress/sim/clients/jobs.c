@@ -15,7 +15,8 @@ static const char *const ids[JOBS] = {"a", "b"};
 /* The other lives stay as they would be without jobs. */
 void jobs_begin(struct world *world)
 {
-    world->jobs = (struct jobs){.run = world->seed % 3 == 0 && world->quorum.need == 0};
+    bool may_run = world->quorum.need == 0 && !world->hot.stands;
+    world->jobs = (struct jobs){.run = may_run && world->seed % 3 == 0};
 }
 
 void jobs_strike(struct world *world, const struct server *server)

@@ -123,10 +123,40 @@ static void draw_setup(struct world *world, enum kind kind)
     }
 }
 
+/* All clients want one key, on one server, with Sentinel or in a cluster. */
+static void draw_hot_setup(struct world *world)
+{
+    static const enum kind setups[] = {KIND_PLAIN, KIND_SENTINELS, KIND_CLUSTER};
+    draw_setup(world, setups[world->seed % 3]);
+
+    world->client_count = CLIENTS;
+    world->lock_count = 1;
+    if (world->factory_count > 1) {
+        world->factory_count = world->server_count = world->machine_count = 1;
+    }
+
+    static const int permits[] = {0, 0, 0, 2, 3, DLOCK_SHARED};
+    world->permits = permits[pick(world, sizeof permits / sizeof *permits)];
+    world->writers = world->permits == DLOCK_SHARED ? 2 : 12;
+}
+
+/* Returns the usual lease in ms. */
+static int draw_times(struct world *world)
+{
+    int scale_ms = draw_scale_ms(world);
+    int64_t longest_us = LONGEST * scale_ms * MS;
+
+    world->calm_at = most(2 * SECOND, scale_ms * MS * between(world, 5, 30));
+    if (world->service.stands) {
+        world->calm_at = between(world, 40 * SECOND, 150 * SECOND);
+    }
+    world->strict_at = world->calm_at + 5 * SECOND + longest_us;
+    world->ends_at = world->strict_at + least(5 * SECOND, longest_us);
+    return scale_ms;
+}
+
 void life_begin(struct world *world, uint64_t seed, enum kind kind)
 {
-    int scale_ms;
-    int64_t longest_us;
     world->seed = seed;
     world->chance = seed * UINT64_C(0x2545f4914f6cdd1d) + 1;
     world->chance ^= -(uint64_t)kind;
@@ -141,18 +171,23 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     memset(world->undone, 0, sizeof world->undone);
     world->last_pid = 0;
     world->socket_count = 0;
-    draw_setup(world, kind);
-    jobs_begin(world);
-    scale_ms = draw_scale_ms(world);
-    longest_us = LONGEST * scale_ms * MS;
-    world->calm_at = most(2 * SECOND, scale_ms * MS * between(world, 5, 30));
-    if (world->service.stands) {
-        world->calm_at = between(world, 40 * SECOND, 150 * SECOND);
+
+    world->hot = (struct hot){.stands = kind == KIND_HOT};
+    if (world->hot.stands) {
+        draw_hot_setup(world);
+    } else {
+        draw_setup(world, kind);
     }
-    world->strict_at = world->calm_at + 5 * SECOND + longest_us;
-    world->ends_at = world->strict_at + least(5 * SECOND, longest_us);
-    world->patience_us = (CLIENTS * HANDS * HOLDS_MAX + 4) * longest_us + 5000 * SECOND;
+    jobs_begin(world);
+
+    int scale_ms = world->hot.stands ? hot_begin(world) : draw_times(world);
+    int64_t longest_us = LONGEST * scale_ms * MS;
+    world->patience_us = (CLIENTS * FEW_HANDS * HOLDS_MAX + 4) * longest_us + 5000 * SECOND;
+
     nemesis_begin(world);
+    if (world->hot.stands) {
+        hot_calm_draw(world);
+    }
     names_begin(world);
     maintenance_begin(world);
     outages_begin(world);
@@ -306,6 +341,7 @@ bool world_live(struct world *world, uint64_t seed, enum kind kind, FILE *trace)
     }
     if (!world->broken) {
         judge_end(world);
+        judge_hot_end(world);
     }
     digest(world, &world->now, sizeof world->now);
     if (world->has_tls && !world->service.stands) {

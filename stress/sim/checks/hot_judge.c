@@ -1,0 +1,96 @@
+/* The rules for a hot key.
+ *
+ * - Waiters that stay in line are served in the order of their arrival. usher.c trusts the server's
+ *   queue; this judge numbers the arrivals itself, and so also notices a ticket that has vanished.
+ * - A call ends with its wait_ms, and does not wait a round trip more for a step-out or a grant.
+ * - In a calm life, most grants reach a program.
+ *
+ * The first two apply to calls that no fault has touched. usher.c and judge.c check all calls. */
+#include "stress/sim/checks/holders.h"
+#include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/witness.h"
+#include "stress/sim/clients/hot.h"
+#include "stress/sim/world/world.h"
+
+enum {
+    ROUNDED_US = 2500,   /* a client's clock and its timers have whole milliseconds */
+    GRANTS_MIN = 20,     /* fewer say nothing about the share that is used          */
+    USED_PERCENT = 75
+};
+
+/* An idle inbox may still lead to a former master, long after that fault. The server takes such a
+ * waiter for dead, and drops its ticket. */
+static bool stays_in_line(const struct hand *hand)
+{
+    bool has_place = hand->arrival > 0 && !hand->stepped_out && !hand->unheard;
+    return has_place && is_waiting(hand) && all_is_well(hand);
+}
+
+/* A waiter that has stepped out keeps its number, because it may return to its old place. */
+static void judge_turn(struct world *world, const struct hand *served, const struct scene *scene)
+{
+    for (int i = 0; i < world->client_count * HANDS; i++) {
+        const struct hand *other = &world->clients[i / HANDS].hands[i % HANDS];
+        bool came_earlier = served->arrival == 0 || other->arrival < served->arrival;
+        if (came_earlier && stays_in_line(other) &&
+            holder_find(&scene->after, lock_owner(other->lock)) == NULL) {
+            find(world, "client %d.%d has overtaken client %d.%d, which stayed in line",
+                 served->client->number, served->number, other->client->number, other->number);
+        }
+    }
+}
+
+static void note_arrival(struct world *world, const struct order *order)
+{
+    struct hand *hand = order->command == COMMAND_ASK ? hand_of(world, order->owner) : NULL;
+    if (hand != NULL && hand->lined_up && hand->arrival == 0) {
+        hand->arrival = ++world->hot.arrivals;
+    }
+}
+
+void judge_hot_command(struct world *world, const struct order *order, const struct scene *scene)
+{
+    note_arrival(world, order);
+    world->counts->hot.step_outs += scene->steps_out;
+
+    for (int i = 0; i < scene->after.count; i++) {
+        const struct holder *holder = &scene->after.all[i];
+        if (holder_find(&scene->before, holder->owner) != NULL) {
+            continue;
+        }
+
+        world->hot.grants++;
+        if (holder->hand != NULL && all_is_well(holder->hand)) {
+            judge_turn(world, holder->hand, scene);
+        }
+    }
+}
+
+void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer)
+{
+    world->hot.used += answer;
+
+    int64_t wait_us = hand->options.wait_ms * MS;
+    int64_t drift_us = hand->client->drift_ppm != 0 ? wait_us / 200 : 0;
+    int64_t late_us = world->now - hand->began_at - wait_us;
+    if (wait_us > 0 && late_us > drift_us + ROUNDED_US && all_is_well(hand)) {
+        find(world, "client %d.%d waited %lld us beyond its wait_ms", hand->client->number,
+             hand->number, (long long)late_us);
+    }
+}
+
+void judge_hot_end(struct world *world)
+{
+    const struct hot *hot = &world->hot;
+    if (!hot->is_calm) {
+        return;
+    }
+
+    world->counts->hot.calm_lives++;
+    world->counts->hot.grants += (uint64_t)hot->grants;
+    world->counts->hot.used += (uint64_t)hot->used;
+
+    if (hot->grants >= GRANTS_MIN && 100 * hot->used < USED_PERCENT * hot->grants) {
+        find(world, "only %d of %d grants of a hot key were used", hot->used, hot->grants);
+    }
+}

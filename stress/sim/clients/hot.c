@@ -1,0 +1,103 @@
+/* The load on a hot key. Most waiters are equally patient, and more than one arrives in each round
+ * trip. So the first in line is always about to give up. */
+#include "stress/sim/clients/hot.h"
+#include "stress/sim/faults/nemesis.h"
+#include "stress/sim/world/world.h"
+
+enum {
+    RETRIES = 2,
+    CALM_WAITS = 6,   /* a calm life lasts this number of waits */
+    FAULTY_WAITS = 4
+};
+
+/* A wait is over before the lock has served half of the waiters. */
+static void load_draw(struct world *world)
+{
+    struct hot *hot = &world->hot;
+    hot->counts = one_in(world, 4);
+    hot->has_labels = one_in(world, 4);
+    hot->latency_us = between(world, 2 * MS, 3 * MS);
+
+    int64_t trip_us = 3 * hot->latency_us;
+    bool waits_long = one_in(world, 4);
+    hot->wait_ms =
+        waits_long ? STOOD_MS + between(world, 100, 1000) : between(world, 14, 24) * trip_us / MS;
+
+    int64_t seats = most(1, world->permits);
+    hot->hold_us = waits_long ? seats * hot->wait_ms * MS / 10 : 2 * (seats - 1) * trip_us + MS;
+}
+
+int hot_begin(struct world *world)
+{
+    load_draw(world);
+
+    int64_t wait_us = world->hot.wait_ms * MS;
+    bool has_long_leases = world->hot.wait_ms > STOOD_MS || one_in(world, 4);
+    int scale_ms = has_long_leases ? 3 * BRIEF_MS : 500;
+
+    world->calm_at = most(1500 * MS, FAULTY_WAITS * wait_us);
+    world->strict_at = world->calm_at + 5 * SECOND + LONGEST * scale_ms * MS;
+    world->ends_at = world->strict_at + wait_us;
+    return scale_ms;
+}
+
+void hot_calm_draw(struct world *world)
+{
+    bool is_chosen = one_in(world, 4);
+    bool has_faults = false;
+    for (int i = 0; i < FAULT_COUNT; i++) {
+        if (is_chosen) {
+            world->pace_us[i] = 0;
+            world->strikes_at[i] = NEVER;
+        }
+        has_faults = has_faults || (world->pace_us[i] != 0 && !is_gentle(i));
+    }
+
+    world->hot.is_calm = !has_faults;
+    if (world->hot.is_calm) {
+        world->strict_at = 0;
+        world->calm_at = CALM_WAITS * world->hot.wait_ms * MS;
+        world->ends_at = world->calm_at;
+    }
+}
+
+static void patience_draw(struct world *world, dlock_options *options)
+{
+    const struct hot *hot = &world->hot;
+    bool is_unusual = one_in(world, 16);
+    int64_t wait_ms =
+        is_unusual ? between(world, hot->wait_ms / 2, 2 * hot->wait_ms) : hot->wait_ms;
+    bool counts = is_unusual ? one_in(world, 2) : hot->counts;
+
+    if (one_in(world, 40)) {
+        options->wait_ms = DLOCK_FOREVER;
+    } else if (counts) {
+        options->retry_count = RETRIES;
+        options->retry_delay_ms = (int32_t)(wait_ms / RETRIES);
+    } else {
+        options->wait_ms = wait_ms;
+    }
+}
+
+dlock_options hot_options(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    dlock_options options = {.expiry_ms = hand->client->expiry_scale_ms};
+    patience_draw(world, &options);
+
+    bool shares = world->permits != 0 && !one_in(world, world->writers);
+    options.holders = shares ? world->permits : 0;
+    options.label = world->hot.has_labels || one_in(world, 32) ? "label" : NULL;
+    options.no_fence = one_in(world, 8);
+    return options;
+}
+
+/* The load pauses while the last faults wear off, because those seconds would cost the most. */
+int64_t hot_asks_at(struct world *world)
+{
+    int64_t wait_us = world->hot.wait_ms * MS;
+    if (world->calm && world->now < world->strict_at) {
+        return world->strict_at + pick(world, wait_us / 2);
+    }
+    return world->now + pick(world, world->now == 0 ? wait_us : wait_us / 8);
+}
