@@ -15,15 +15,16 @@
 enum {
     ROUNDED_US = 2500,   /* a client's clock and its timers have whole milliseconds */
     GRANTS_MIN = 20,     /* fewer say nothing about the share that is used          */
-    USED_PERCENT = 75
+    USED_PERCENT = 50    /* about 95 are usual, and 25 without the step-out         */
 };
 
 /* An idle inbox may still lead to a former master, long after that fault. The server takes such a
- * waiter for dead, and drops its ticket. */
+ * waiter for dead, and drops its ticket. The waiter then returns with a new owner. */
 static bool stays_in_line(const struct hand *hand)
 {
     bool has_place = hand->arrival > 0 && !hand->stepped_out && !hand->unheard;
-    return has_place && is_waiting(hand) && all_is_well(hand);
+    return has_place && is_waiting(hand) && all_is_well(hand) &&
+           strcmp(hand->ticket, lock_owner(hand->lock)) == 0;
 }
 
 /* A waiter that has stepped out keeps its number, because it may return to its old place. */
@@ -90,7 +91,7 @@ void judge_hot_end(struct world *world)
     world->counts->hot.grants += (uint64_t)hot->grants;
     world->counts->hot.used += (uint64_t)hot->used;
 
-    if (hot->grants >= GRANTS_MIN && 100 * hot->used < USED_PERCENT * hot->grants) {
+    if (hot->grants >= GRANTS_MIN && 100 * hot->used <= USED_PERCENT * hot->grants) {
         find(world, "only %d of %d grants of a hot key were used", hot->used, hot->grants);
     }
 }
