@@ -531,7 +531,7 @@ void judge_end(struct world *world)
             }
         }
     }
-    for (int i = 0; i < UNDONE; i++) {
+    for (int i = 0; i < world->undone_room; i++) {
         if (world->undone[i].redone && went_home(world, world->undone[i].owner)) {
             find(world, "%s was undone, and done afterwards, although it had arrived before",
                  world->undone[i].owner + OWNER_LENGTH - 4);

@@ -168,6 +168,8 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->opened_count = 0;
     world->home_count = 0;
     world->left_count = 0;
+    world->undone_room = kind == KIND_HOT ? HOT_UNDONE : UNDONE;
+    world->undone_next = 0;
     memset(world->undone, 0, sizeof world->undone);
     world->last_pid = 0;
     world->socket_count = 0;
