@@ -297,6 +297,21 @@ TEST(a_dead_inbox_is_replaced_with_its_command_link)
     }
 }
 
+TEST(an_ask_on_a_new_socket_does_not_wait_for_an_old_inbox)
+{
+    crowd_begin(0, LATENCY);
+    several_begin(3);
+    the_crowd.meddled = true;   /* its judge knows only one server */
+    works_again(with_fake_tls(join("redis://s0 redis://s1 redis://s2", NULL)), "other");
+    crowd_take(&the_crowd, 0, "leader", &(dlock_options){.auto_renew = true});
+    run(STALL);
+    proxy_swallows(0);
+
+    struct call *call = ask_for(0, &(dlock_options){.wait_ms = 2 * TIMEOUT});
+    assert_succeeds(TIMEOUT + 2 * SETTLE, call);
+    servers_end();
+}
+
 TEST(a_message_under_the_old_subscription_is_no_protocol_error)
 {
     dlock_factory *factory = connected();
