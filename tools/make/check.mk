@@ -5,7 +5,7 @@
 #   million. Each variant of the header's macros gets one compiler.
 # - `lint` leaves gcc's optimizer to the release programs where it can.
 # - The simulator runs 400 plain lives, 100 with TLS, 100 with one address, 40 with a hot key, and
-#   280 of each other kind.
+#   300 of each other kind.
 # - `test-programs` runs 60 programs per sanitizer, and `test-cxx` two of its six variants.
 # - `test-releases` tries the first and the last release.
 # - Each fuzzer tries at most 2,000 inputs, with a fixed seed.
@@ -58,7 +58,7 @@ CHECK_COMPUTING := \
     --computing 'lint MAKEFLAGS=' 'lint: $(CHECK_LINT)' \
     --computing mutants 'quick: tools/mutants.sh $(CHECK_MUTANTS)' \
     --computing sim \
-    $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 280 $(kind)') \
+    $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
     'tls: build/release/sim --seeds 100 --tls' \
     'one-address: build/release/sim --seeds 100 --one-address' \
     'hot: build/release/sim --seeds 40 --hot' \
