@@ -192,11 +192,10 @@ TEST(a_factory_may_be_closed_in_its_own_event, LIVE)
 {
     static const dlock_options ways[] = {{.expiry_ms = 30000},
                                          {.expiry_ms = 1500, .auto_renew = true}};
-    static const int kinds[] = {DLOCK_EVENT_ACQUIRED, DLOCK_EVENT_RENEWED};
+    static int kinds[] = {DLOCK_EVENT_ACQUIRED, DLOCK_EVENT_RENEWED};
     struct live *live = live_of(state);
     for (int i = 0; i < 2; i++) {
-        int kind = kinds[i];
-        dlock_config config = {.on_event = close_in_event, .user = &kind};
+        dlock_config config = {.on_event = close_in_event, .user = &kinds[i]};
         dlock_lock lock = DLOCK_INIT;
         memset(&closing, 0, sizeof closing);
         closing.factory = open_factory(live->server.url, &config);
