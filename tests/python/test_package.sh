@@ -57,6 +57,8 @@ git -C "$work/repository" archive --prefix=dlock/ -o "$work/dlock.zip" HEAD
 pip install --target "$work/from-zip" "file://$work/dlock.zip#subdirectory=python"
 check 'pip installs from a zip' imports "$work/from-zip"
 check 'that package has the licence' cmp LICENSE "$(find "$work/from-zip" -name LICENSE)"
+check 'its metadata names the licence' \
+    grep -qE '^License(-Expression)?: MIT OR Unlicense' "$work"/from-zip/dlock-*/METADATA
 
 run 100 env -C "$work/repository/python" "$python" -c \
     'import setuptools.build_meta as backend, sys; backend.build_sdist(sys.argv[1])' "$work"
