@@ -40,6 +40,11 @@ installs() {
 }
 check 'a dead source does not stop installing' installs wanted absent=wanted
 
+stand_in service true
+stand_in update-rc.d true
+check 'a server is installed' installs redis-server absent=redis-server
+check 'the user learns that its service is disabled' says 'stopping and disabling'
+
 set -- chosen_clang=clang clang_rt=libclang-rt-dev
 stand_in apt-cache 'exit 100'
 check "clang's libraries need no package of their own" installs clang "$@"
