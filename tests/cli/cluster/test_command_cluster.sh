@@ -70,6 +70,8 @@ check 'doctor: finds all slots, and no problem' eval 'finds ok cluster && is "$s
 for node in 0 1 2; do
     check "doctor: examines master $node" was_examined $node
     check "doctor: reads the clock of its replica" finds_at $node ok 'replica time'
+    check "doctor: names a lease that outlasts its failover" \
+        finds_at $node warning failover 'cluster-node-timeout is 60000, .* lease of 200 s'
     check "doctor: leaves no key there" has_no_test_keys $node
 done
 run 120 "$dlock" doctor -u "redis://:hunter2@$(address_of 3)"

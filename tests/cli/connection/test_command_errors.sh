@@ -56,6 +56,7 @@ check 'EVALSHA without EVAL: a problem' eval 'finds problem rights && says "allo
 
 run 20 "$dlock" -u "$(as -time)" "$key" true
 check 'no TIME: is named, with advice' eval 'says "allow TIME" && says "try --no-scripts"'
+check 'no TIME: the right is named' says 'needs +time'
 
 url=$(as -zadd)
 run 60 "$dlock" doctor -u "$url"

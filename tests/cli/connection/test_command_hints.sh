@@ -84,6 +84,7 @@ children="$children $!"
 until_true 20 grep -qs OK "$work/set"
 run 20 "$dlock" --insecure -u "rediss://127.0.0.1:$port" job true
 check 'a TLS server at its client limit' says 'client limit'
+check 'a proxy without a server looks the same, and is named too' says 'a proxy whose server'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -1,5 +1,6 @@
 #!/bin/sh
-# dlock doctor compares the sentinels that the URL reaches with those that exist.
+# dlock doctor compares the sentinels that the URL reaches with those that exist, and their
+# down-after-milliseconds with the default lease.
 #
 #     sh tests/cli/sentinel/test_command_sentinels.sh build/debug/dlock
 #
@@ -34,6 +35,9 @@ reaches_all() { is "$(grep -c '^ok  *sentinel ' "$out")" "$1" && ! finds warning
 doctor "$one,$two,$three"
 check 'all are listed: no warning' reaches_all 3
 
+check 'the default down-after-milliseconds: a warning, with a lease that survives' \
+    finds warning 'failover  *down-after-milliseconds is 30000, .* lease of 80 s'
+
 doctor "$one"
 check 'one is listed: a warning' reaches 1 3
 check 'one is listed: the advice' eval 'says "list each of them" && says "SENTINEL RESET m "'
@@ -41,11 +45,15 @@ check 'one is listed: the advice' eval 'says "list each of them" && says "SENTIN
 slow=$(grep -c '^warning  *lock  *acquired and released' "$out")
 check 'the warning does not raise the status' is "$status" "$slow"
 
+ask "$two" sentinel set m down-after-milliseconds 10000 >/dev/null
 doctor "$one,$two"
 check 'two are listed: one warning' eval 'reaches 2 3 && is "$(grep -c "URL reaches" "$out")" 1'
+check 'the slowest sentinel counts' finds warning 'failover .* is 30000,'
 
+ask "$one" sentinel set m down-after-milliseconds 10000 >/dev/null
 doctor "$one,localhost:${one##*:},$two"
 check 'one is listed twice: it counts once' reaches 2 3
+check 'a quick failover: no warning' not finds warning failover
 
 forward "$three" 2
 doctor "$one,$two,$forwarded"
