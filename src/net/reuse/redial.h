@@ -4,7 +4,8 @@
  * replaced, and wakes, it serves its old sockets and still grants locks. That includes the sockets
  * that its kernel has accepted meanwhile. So unless the server shows that no replica can have taken
  * over, the link dials again. Its list of replicas does not show that: one may have stayed, and a
- * master that has just woken still lists the one that has left.
+ * master that has just woken still lists the one that has left. Nor does a restart or a late reply,
+ * because a server that was only busy can hang afterwards.
  *
  * The handshakes of many such clients cause the next silence. So with each redial a link tolerates
  * a longer one, until a socket has worked for 3 s, or the outage ends as in
@@ -20,7 +21,6 @@
 /* What the server's reply to INFO replication says about a failover. */
 enum dlocki_failover_risk {
     DLOCKI_RISK_LOW,       /* it has had no replica, so only a server without its data can follow */
-    DLOCKI_RISK_BUSY,      /* the same, and it seems to be busy with handshakes, and not to hang  */
     DLOCKI_RISK_UNKNOWN,   /* it has or had replicas, or does not say                             */
     DLOCKI_RISK_HIGH,      /* it has lost a replica since its last reply in this outage           */
     DLOCKI_RISKS
@@ -33,14 +33,13 @@ static const int32_t dlocki_redial_after_ms[DLOCKI_RISKS][DLOCKI_REDIALS_MAX] = 
     /* clang-format off */
     /*             1st    2nd    3rd    4th    5th redial */
     /* LOW     */ {10000, 40000, 40000, 40000, 40000},
-    /* BUSY    */ {40000, 40000, 40000, 40000, 40000},
     /* UNKNOWN */ {0,     5000,  10000, 20000, 40000},
     /* HIGH    */ {0,     0,     0,     0,     0},
     /* clang-format on */
 };
 
 /* Could a failover go unnoticed on this link? Sentinels and a cluster's nodes name the new master,
- * but a URL's only sentinel may be a service too. An inbox is checked by the reply to each ask. */
+ * but a URL's only sentinel may be a service too. An inbox follows its command link. */
 static bool dlocki_relies_on_address(const dlocki_link *link)
 {
     if (link->is_inbox || dlocki_is_scout(link)) {
@@ -63,26 +62,6 @@ static bool dlocki_can_ask_for_replicas(const dlocki_link *link)
     return link->node->topology->greet != NULL || !(link->info_unsafe || link->silence.skips_info);
 }
 
-/* The other end has closed the connection. A server that hangs does not do that, and one that
- * closes idle connections spares those in use. */
-static void dlocki_restart_note(dlocki_link *link)
-{
-    int64_t now = link->node->factory->now;
-    if (dlocki_is_proven(link) && now - link->worked_at <= DLOCKI_RESTART_MS) {
-        link->silence.busy_until = dlocki_plus(now, DLOCKI_RESTART_MS);
-    }
-}
-
-/* A late reply has come. A busy server may send several before one to INFO is in time. */
-static void dlocki_late_reply_note(dlocki_link *link)
-{
-    dlocki_silence *silence = &link->silence;
-    int64_t silent_ms = link->node->factory->now - silence->began_at;
-    if (silent_ms < dlocki_redial_after_ms[DLOCKI_RISK_LOW][0]) {
-        silence->busy_until = dlocki_most(silence->busy_until, silence->began_at + 1);
-    }
-}
-
 /* A master keeps its backlog for an hour after its last replica has left. */
 static int dlocki_failover_risk_read(dlocki_silence *silence, const char *info)
 {
@@ -98,8 +77,7 @@ static int dlocki_failover_risk_read(dlocki_silence *silence, const char *info)
     }
 
     bool has_had_none = replicas == 0 && strstr(info, "\nrepl_backlog_active:0") != NULL;
-    int low = silence->began_at < silence->busy_until ? DLOCKI_RISK_BUSY : DLOCKI_RISK_LOW;
-    return has_had_none ? low : DLOCKI_RISK_UNKNOWN;
+    return has_had_none ? DLOCKI_RISK_LOW : DLOCKI_RISK_UNKNOWN;
 }
 
 /* Ends the link's silence. True: the caller must close the socket, and dial again. The link's other

@@ -111,6 +111,56 @@ TEST(no_lock_is_renewed_on_a_replaced_master)
     }
 }
 
+TEST(a_restart_does_not_excuse_a_long_hang)
+{
+    works_again(service_begin(NEVER_HAD_ONE), "other");
+    several_cut(OLD, ON_COMMANDS);
+    struct call *call = ask_for(0, POLLS);
+    hang(LONG_STALL);
+
+    fail_over();
+    assert_waits_at_new_master(call);
+    service_end();
+}
+
+TEST(a_late_reply_does_not_excuse_a_long_hang)
+{
+    works_again(service_begin(NEVER_HAD_ONE), "other");
+    several_fault(OLD, FAULT_DELAY, DLOCKI_COMMAND_ROLE)->delay_ms = LONG_STALL;
+    several_stop(OLD);
+    struct call *call = ask_for(0, POLLS);
+    run(STALL);
+    several_continue(OLD);
+    run(LONG_STALL - STALL / 2);
+
+    fail_over();
+    assert_waits_at_new_master(call);
+    service_end();
+}
+
+/* The waiter finds the lock free on the new master, so no refusal checks its inbox. */
+TEST(a_holder_hears_of_a_break_on_the_new_master)
+{
+    service_begin(HAS_ONE);
+    ghost_hold(on(OLD), "k", AGES);
+    const dlock_options standby = {
+        .expiry_ms = LONG_LEASE, .wait_ms = DLOCK_FOREVER, .auto_renew = true};
+    struct call *call = ask_for(0, &standby);
+    run(2 * SETTLE);
+    hang(2 * STALL);
+
+    master = NEW;
+    several_continue(OLD);
+    assert_succeeds(STALL, call);
+    run(STALL);
+
+    assert_true(dlock_break(join("redis://s1", NULL), "k", 0, NULL));
+    run(2 * SETTLE);
+    assert_int_equal(call->lost, 1);
+    dlock_close(the_crowd.factories[1]);
+    service_end();
+}
+
 TEST(a_stall_costs_one_handshake_unless_there_was_no_replica)
 {
     for (enum report report = 0; report < REPORTS; report++) {
