@@ -154,6 +154,28 @@ TEST(an_incomplete_reply_does_not_replace_the_last_one)
     crowd_close(crowd);
 }
 
+/* The only sentinel names the master, and then replies to the repeat with an invalid port. */
+TEST(a_malformed_address_does_not_change_the_last_vote)
+{
+    static const char *const replies[] = {"*2\r\n$5\r\nhost1\r\n$1\r\n0\r\n",
+                                          "*2\r\n$5\r\nhost1\r\n$0\r\n\r\n"};
+    for (size_t i = 0; i < sizeof replies / sizeof *replies; i++) {
+        struct crowd *crowd = begin();
+        sentinel(1)->now_errno = ECONNREFUSED;
+        sentinel(2)->now_errno = ECONNREFUSED;
+        leader_fault(FAULT_DELAY, before_channels)->delay_ms = LATENCY;
+        world_answer(crowd->world, DLOCKI_COMMAND_SEEK, replies[i])->skip = 1;
+
+        struct call *call = crowd_acquire(crowd, 0, "first", &waits);
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        assert_true(world_seen(crowd->world, DLOCKI_COMMAND_SEEK) >= 2);
+        assert_int_equal(crowd->factories[0]->node.place.port, PORT);
+        assert_int_equal(crowd->world->addresses[0].connects, 1);
+        crowd_close(crowd);
+    }
+}
+
 int main(void)
 {
     return run_suite();
