@@ -45,12 +45,12 @@ check 'one is listed: the advice' eval 'says "list each of them" && says "SENTIN
 slow=$(grep -c '^warning  *lock  *acquired and released' "$out")
 check 'the warning does not raise the status' is "$status" "$slow"
 
-ask "$two" sentinel set m down-after-milliseconds 10000 >/dev/null
+ask "$two" sentinel set m down-after-milliseconds 5000 >/dev/null
 doctor "$one,$two"
 check 'two are listed: one warning' eval 'reaches 2 3 && is "$(grep -c "URL reaches" "$out")" 1'
 check 'the slowest sentinel counts' finds warning 'failover .* is 30000,'
 
-ask "$one" sentinel set m down-after-milliseconds 10000 >/dev/null
+ask "$one" sentinel set m down-after-milliseconds 5000 >/dev/null
 doctor "$one,localhost:${one##*:},$two"
 check 'one is listed twice: it counts once' reaches 2 3
 check 'a quick failover: no warning' not finds warning failover
