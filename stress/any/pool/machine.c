@@ -1,6 +1,8 @@
 #define _GNU_SOURCE
 #include "stress/any/pool/machine.h"
 
+#include "stress/any/stage/search.h"
+
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,6 @@
 #include "stress/any/stage/stage.h"
 
+#include "stress/any/stage/search.h"
 #include "tests/harness/servers/servers.h"
 
 #include <poll.h>

@@ -1,6 +1,9 @@
 #include "stress/any/story/examine.h"
 
-#include "stress/any/story/actions.h"
+#include "stress/any/story/calls.h"
+#include "stress/any/story/claims.h"
+#include "stress/any/story/faults.h"
+#include "stress/any/story/probes.h"
 
 #include <sys/param.h>
 

@@ -1,4 +1,5 @@
-/* The sentences that a story can use, and what each of them does. */
+/* The sentences that a story can use, and what each of them does. An action that returns false
+ * cuts the story short. */
 #ifndef ANY_STEPS_H
 #define ANY_STEPS_H
 
