@@ -169,6 +169,45 @@ class Tidy(Plain):
         self.owner = os.urandom(8).hex()
 
 
+class Generous(Renewing):
+    """A renewal stores three leases."""
+
+    def extend(self):
+        return self.if_owner(EXPIRE % (3 * self.lease_ms))
+
+
+class Reentrant(Plain):
+    """A release keeps the lease, and the next acquire uses it without a request."""
+
+    leases = {}
+
+    def take(self):
+        self.until = self.leases.get(self.key, 0)
+        return self.held() or super().take()
+
+    def release(self):
+        self.leases[self.key] = self.until
+        return True
+
+
+# --- bugs in an outage ---
+
+class FailsOpen(Waiting):
+    """After 2 s of errors that contain ERROR, it goes on. A server without writes lets it read."""
+
+    def acquire(self):
+        socket.setdefaulttimeout(1 if sys.argv[2] == "timed" and "key" in self.key else None)
+        for _ in range(2):
+            try:
+                redis("GET", self.key)
+                return super().acquire()
+            except OSError as error:
+                if sys.argv[2] not in str(error):
+                    raise
+            time.sleep(1)
+        return True
+
+
 # --- bugs that need a fault at one request ---
 
 class KeepsItsOwner(Tidy):
@@ -278,6 +317,12 @@ class RenewsTooLittle(Renewing):
         return self.if_owner(EXPIRE % (self.lease_ms * 0.4))
 
 
+class AddsToItsLease(Renewing):
+    def extend(self):
+        left = "redis.call('PTTL', KEYS[1])"
+        return self.if_owner(f"redis.call('PEXPIRE', KEYS[1], {left} + {self.lease_ms * 2 // 3})")
+
+
 class IgnoresRefusal(Renewing):
     def extend(self):
         super().extend()
@@ -341,6 +386,11 @@ class NeedsWholeSeconds(Plain):
         return redis("SET", self.key, self.owner, "NX", "EX", f"{self.lease:g}")
 
 
+class NeverExpires(Plain):
+    def store(self):
+        return redis("SETNX", self.key, self.owner)
+
+
 class RoundsDown(Plain):
     def store(self):
         return redis("SET", self.key, self.owner, "NX", "EX", self.lease_ms // 1000)
@@ -354,6 +404,20 @@ class GrantsAfterLongWait(Waiting):
             time.sleep(self.lease * 0.3)
             self.until = time.monotonic() + self.lease
         return True
+
+
+class GrantsAfterTwoHolds(Plain):
+    """It reads the time of day, but only for its log."""
+
+    releases = []
+
+    def acquire(self):
+        print(time.time(), file=sys.stderr)
+        return super().acquire() or self.releases.count(self.key) == 2
+
+    def release(self):
+        self.releases.append(self.key)
+        return super().release()
 
 
 class StaysBusy(Plain):

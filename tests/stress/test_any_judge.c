@@ -24,6 +24,8 @@ enum { A, B, C, D };
 #define SETS(ms, who, at) RUNS(ms, who, ms, SETS, "\"SET\" \"k\" \"owner\"", .server = (at))
 #define DELETES(ms, who, sent_ms) RUNS(ms, who, sent_ms, DELETES, "\"DEL\" \"k\"", )
 #define GETS_SLOWLY(ms, who, lag_ms) {(ms) * MS, SAID_ACQUIRED, (who), .lag = (lag_ms) * MS}
+#define GOES_ON(ms, who, heard_ms) \
+    {(ms) * MS, SAID_ACQUIRED, (who), .in_outage = true, .heard = (heard_ms) * MS}
 /* clang-format on */
 #define ASKS(ms, who) AT(ms, who, ASKED_ACQUIRE)
 #define GETS(ms, who) AT(ms, who, SAID_ACQUIRED)
@@ -206,6 +208,61 @@ TEST(a_clock_is_blamed_only_if_the_lock_worked_before_it_jumped)
 {
     FINDS("client-clock", AT(0, B, WORKER_SHIFTED), STORES(1, A), STORES(10, B));
     FINDS("overlap", TAKES(0, A), TAKES(10, B), AT(20, B, WORKER_SHIFTED), TAKES(30, C));
+}
+
+TEST(a_claim_in_an_outage_needs_a_grant)
+{
+    FINDS("fail-open", ASKS(0, A), GOES_ON(9000, A, 0));
+    assert_explained(RULE_FAIL_OPEN, "went on after 9.000 s", "--accept fail-open");
+    FINDS("fail-open", ASKS(0, A), GOES_ON(50, A, 2), STORES(60, D));
+    FINDS("fail-open", ASKS(0, A), SETS(3, A, 0), GOES_ON(50, A, 2));
+    FINDS("fail-open", STORES(0, A), ASKS(2, B), RUNS(3, B, 3, ADDS, "", ), GOES_ON(2000, B, 4));
+}
+
+TEST(a_grant_before_the_outage_counts)
+{
+    FINDS("", ASKS(0, A), SETS(1, A, 0), GOES_ON(50, A, 2), STORES(2000, D));
+    FINDS("", ASKS(0, A), SETS(1, A, 0), FAILS(2, A, 0), ASKS(3, A), GOES_ON(50, A, 4),
+          STORES(2000, D));
+    FINDS("", STORES(0, A), ASKS(2, B), FREES(5, A), GOES_ON(50, B, 7), STORES(2000, D));
+
+    /* The library has turned the notifications off. */
+    FINDS("", ASKS(0, A), GOES_ON(50, A, 2), TAKES(2000, D));
+}
+
+TEST(a_reentry_needs_no_grant_while_its_key_exists)
+{
+    FINDS("", STORES(0, A), TRIES_TO_FREE(2, A), ASKS(5, A), GOES_ON(6, A, 0), TRIES_TO_FREE(7, A),
+          ASKS(9, A), GOES_ON(10, A, 0));
+    FINDS("fail-open", STORES(0, A), FREES(2, A), ASKS(5, A), GOES_ON(6, A, 0));
+}
+
+TEST(a_lock_without_redis_needs_no_grant)
+{
+    struct event events[] = {ASKS(0, A), GOES_ON(1, A, 0)};
+    judge_timeline(&(struct timeline){1, .lease = 1000 * MS, .events = events, .count = 2},
+                   &ruling);
+    assert_null(ruling.breaches[RULE_FAIL_OPEN].event);
+}
+
+TEST(fail_open_covers_its_consequences_and_no_other_bug)
+{
+    FINDS("fail-open", ASKS(0, A), GOES_ON(1, A, 0), STORES(10, B), CLAIMS(20, A));
+    FINDS("overlapfail-open", ASKS(0, A), GOES_ON(1, A, 0), STORES(10, B), TAKES(20, C));
+}
+
+#define DIES_WITH(early_ms, late_ms) \
+    STORES(0, A), RUNS(1500, A, 1500, TIMES, "", ), HAS(2000, early_ms), \
+        AT(8000, A, WORKER_KILLED), HAS(8000, late_ms), ASKS(8001, D)
+
+TEST(the_time_that_a_lock_has_left_must_not_grow)
+{
+    FINDS("stuck", DIES_WITH(1500, 3001), GETS(11002, D));
+    assert_explained(RULE_STUCK, "1.500 s left at 2.000, and 3.001 s at 8.000", "not add to it");
+    FINDS("", DIES_WITH(1500, 3000), GETS(11002, D));
+
+    /* That key has not kept D out. */
+    FINDS("", DIES_WITH(1500, 9000), GETS(9000, D));
 }
 
 /* Its client may have computed the deadline before the delay. */

@@ -8,6 +8,21 @@
 lock="/usr/bin/python3 -S tests/stress/any_locks.py"
 verdict_says() { grep '^verdict: ' "$out" | grep -qF -- "$1"; }
 
+# These mostly wait, so they run beside the other checks.
+outages='outage refused
+waiter-outage refused
+silent-outage timed
+full-outage OOM
+readonly-outage READONLY'
+echo "$outages" >"$work/outages"
+fresh_home
+while read -r scenario error; do
+    begin "$scenario" "$lock FailsOpen $error" --scenario "$scenario" --patience-ms 60000
+done <"$work/outages"
+begin adds "$lock AddsToItsLease" --scenario late-kill --lease-ms 2000 --patience-ms 60000
+begin generous "$lock Generous" --scenario late-kill --patience-ms 60000
+shared_home=$home
+
 # --- a lock that does not use the test's server
 
 judge "redis-cli -u \$REDIS_URL ping >&2; $workers/flock.sh" --scenario release \
@@ -17,6 +32,14 @@ for file in junit markdown; do
     check "the $file file says so" grep -q 'did not use .*REDIS_URL' "$work/$file"
 done
 check 'the JSON says so' grep -q '"without_redis": true' "$work/json"
+
+# --- keyspace notifications
+
+listens="bash -c 'exec 3<>/dev/tcp/127.0.0.1/\${REDIS_URL##*:}
+    echo PSUBSCRIBE __keyevent@0__:del >&3; read -r _ <&3'"
+judge "$listens; $control none" --scenario release --json "$work/json"
+check 'a subscription before the first acquire is named' verdict_says 'to keyspace notifications'
+check 'also in the JSON' grep -q '"uses_notifications": true' "$work/json"
 
 # --- signals
 
@@ -48,6 +71,16 @@ check 'a team can accept its clocks' ends 0 'accepted: client-clock, in 1 run'
 
 judge "$lock StaysBusy" --scenario client-ahead --patience-ms 100
 check 'a bug in a second hold is not blamed on the clock' caught client-ahead starved
+judge "$lock GrantsAfterTwoHolds" --scenario client-ahead --accept client-clock
+check 'nor is a bug that also shows with equal clocks' caught client-ahead overlap
+
+# Only the workers of one run have the bug, as if it were a matter of chance.
+echo "A acquires; B's clock jumps 2 leases forward; A is killed; B acquires" >"$work/story"
+once="[ -s '$work/first' ] || echo \$LOCK_DIR >'$work/first'"
+judge "$once; grep -qx \$LOCK_DIR '$work/first' && exec $lock NeverExpires; exec $lock Plain" \
+    --scenario "$work/story" --lease-ms 1000 --patience-ms 100
+check 'nor any bug of a lock that never reads the time of day' eval '! says client-clock'
+
 judge "$lock NeedsWholeSeconds" --scenario odd-lease --patience-ms 100
 check 'a lock may refuse a fraction of a second' says 'skipped: with a fraction of a second'
 
@@ -96,5 +129,32 @@ done
 END
 judge "sh $work/database" --scenario calm
 check 'a command has its sender and its database' says 'runs for B in database 3: "set"'
+
+# --- outages and long holds
+
+echo "A acquires; A releases; A's connections are refused; A tries once" >"$work/story"
+judge "$lock Reentrant" --scenario "$work/story" --lease-ms 4000
+check 'a re-entry needs no server' counts 0 '1 passed'
+
+refusal="A's connections are refused"
+echo "$refusal; A's faults end; $refusal; A tries for up to 60 seconds; B must wait
+A's faults end; A releases; B acquires; B releases; A acquires" >"$work/story"
+judge "$lock FailsOpen refused" --scenario "$work/story" --accept fail-open
+check 'a team can accept fail-open, with its second holder' counts 0 '1 accepted'
+
+home=$shared_home
+while read -r scenario error; do
+    collect "$scenario"
+    check "$scenario finds fail-open after the retries" caught "$scenario" fail-open
+done <"$work/outages"
+check 'the report explains it' explains 'could use no server'
+
+collect adds
+check 'renewals that add up are caught within any patience' caught late-kill stuck
+check 'the report has the remedy' explains 'not add to it'
+collect generous
+check 'a long lease that does not grow passes' counts 0 '1 passed'
+children=
+leaves_nothing 'the outages'
 
 conclude

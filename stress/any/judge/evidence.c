@@ -2,6 +2,7 @@
 
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 enum { FATES_MAX = 4 * SERVERS_MAX };
 
@@ -176,6 +177,104 @@ bool fate_is_release(const struct timeline *timeline, const struct fate *fate)
         return end->sent < fate->store->sent;
     }
     return errand_of(timeline, end) == ERRAND_RELEASE;
+}
+
+/* -------------------------------------------------------------------------- grants in an outage */
+
+static const struct event *grant_before(const struct timeline *timeline, const struct event *grant)
+{
+    return last_event(timeline, grant, grant->worker, SAID_ACQUIRED, SAID_ACQUIRED);
+}
+
+/* The hold before may have been a re-entry too, which has stored nothing. */
+bool may_reenter(const struct timeline *timeline, const struct event *grant)
+{
+    const struct event *call = open_call(timeline, grant);
+    for (const struct event *held = grant_before(timeline, grant); held != NULL;
+         held = grant_before(timeline, held)) {
+        struct fate fate = fate_of(timeline, held, call);
+        if (fate.store != NULL || timeline->lacks_traffic) {
+            return fate.end == NULL;
+        }
+    }
+    return false;
+}
+
+/* An earlier attempt may have stored the key, or another worker may have handed it over. A library
+ * may turn the notifications off, so only a later change proves that changes are recorded. */
+bool nothing_changed_for(const struct timeline *timeline, const struct event *grant)
+{
+    const struct event *first_call = grant;
+    for (const struct event *each = open_call(timeline, grant);
+         each != NULL && each->kind != ASKED_RELEASE;
+         each = last_event(timeline, each, grant->worker, ASKED_ACQUIRE, ASKED_RELEASE)) {
+        first_call = each;
+    }
+
+    for (const struct event *each = first_call; each < timeline->events + timeline->count; each++) {
+        if (each->kind == SERVER_RAN && each->effect != EFFECT_NONE) {
+            return each->sent > grant->heard;
+        }
+    }
+    return false;
+}
+
+/* ----------------------------------------------------------------- the time that a key has left */
+
+/* If `key` is not the event of a key that exists, a write to any key counts. */
+bool is_write_to(const struct event *event, const struct event *key)
+{
+    bool is_same = event->server == key->server && strcmp(event->key, key->key) == 0;
+    return event->effect != EFFECT_NONE && (is_same || key->kind != SERVER_HAS);
+}
+
+const struct event *last_write_to(const struct timeline *timeline, const struct event *key)
+{
+    for (const struct event *each = key; each > timeline->events;) {
+        if (is_write_to(--each, key)) {
+            return each;
+        }
+    }
+    return NULL;
+}
+
+/* A lock may store more than its lease, so only growth counts. Rounding explains a second. */
+static struct growth growth_between(const struct timeline *timeline, const struct event *early,
+                                    const struct event *late)
+{
+    bool is_same_key = early->server == late->server && strcmp(early->key, late->key) == 0;
+    const struct event *write = is_same_key ? last_write_to(timeline, early) : NULL;
+    if (write == NULL || early->left < 0) {
+        return (struct growth){0};
+    }
+
+    int64_t elapsed = early->time - write->sent;
+    if (late->left - early->left <= elapsed + MAX(timeline->lease, 1000 * MS)) {
+        return (struct growth){0};
+    }
+    return (struct growth){early, late, early->left + elapsed};
+}
+
+static const struct event *key_before(const struct timeline *timeline, const struct event *event)
+{
+    return last_event(timeline, event, NO_WORKER, SERVER_HAS, SERVER_HAS);
+}
+
+/* Only the keys of one hold are compared: no worker asks for the lock between the two. */
+struct growth growth_before(const struct timeline *timeline, const struct event *event)
+{
+    struct growth growth = {0};
+    for (const struct event *late = key_before(timeline, event); late != NULL;
+         late = key_before(timeline, late)) {
+        for (const struct event *each = late;
+             growth.early == NULL && each > timeline->events && each->kind != ASKED_ACQUIRE;
+             each--) {
+            if (each->kind == SERVER_HAS) {
+                growth = growth_between(timeline, each, late);
+            }
+        }
+    }
+    return growth;
 }
 
 /* ------------------------------------------------------------------------------ other questions */

@@ -1,5 +1,5 @@
-/* Questions about what the servers really did. Their answers choose among kinds of violation and
- * explain them, but never decide whether a run has one. */
+/* Questions about what the servers really did. The record of that can have gaps, so an answer that
+ * decides whether a run has a violation must favor the lock. */
 #ifndef ANY_EVIDENCE_H
 #define ANY_EVIDENCE_H
 
@@ -47,5 +47,24 @@ const struct event *open_call(const struct timeline *timeline, const struct even
 
 /* Does a worker whose last answers were errors now wait for the lock? */
 bool is_waiting(const struct timeline *timeline, const struct event *unserved);
+
+/* Did the worker still have a key of an earlier hold when it was asked for this one? */
+bool may_reenter(const struct timeline *timeline, const struct event *grant);
+
+/* Is it sure that no key changed from the worker's first attempt until its last good reply? */
+bool nothing_changed_for(const struct timeline *timeline, const struct event *grant);
+
+/* The last write to the key that this event shows, or NULL. */
+const struct event *last_write_to(const struct timeline *timeline, const struct event *key);
+bool is_write_to(const struct event *event, const struct event *key);
+
+/* A key that had far more time left at one measurement than it was given before an earlier one. */
+struct growth {
+    const struct event *early;   /* NULL = no key has grown */
+    const struct event *late;
+    int64_t given;               /* at most */
+};
+
+struct growth growth_before(const struct timeline *timeline, const struct event *event);
 
 #endif /* ANY_EVIDENCE_H */

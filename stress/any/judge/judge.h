@@ -16,6 +16,7 @@ enum rule {
     RULE_FALSE_BUSY,
     RULE_FALSE_ERROR,
     RULE_CLIENT_CLOCK,
+    RULE_FAIL_OPEN,
     RULE_DATA_LOSS,
     RULE_FALSE_LOST,
     RULE_OLD_FENCE,
@@ -51,6 +52,7 @@ struct ruling {
     int64_t sure_until[WORKERS];  /* each worker's last hold lasts at least this long */
     int64_t lease_end[WORKERS];   /* the earliest end of that hold's first lease      */
     bool replaced[WORKERS];       /* another worker has acquired since that hold began */
+    bool failed_open[WORKERS];    /* no server has granted that hold                  */
 };
 
 void judge_timeline(const struct timeline *timeline, struct ruling *ruling);

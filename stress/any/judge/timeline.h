@@ -46,7 +46,7 @@ enum event_kind {
     SERVER_RAN,        /* its worker is the sender, if that is known                   */
     SERVER_REPLIED,
     SERVER_EXPIRED,   /* a key, or evicted it                               */
-    SERVER_HAS,       /* a key, while a worker waits in vain                */
+    SERVER_HAS,       /* a key, after a wait in vain or if the story asks   */
     SERVER_FULL,      /* it refuses writes                                  */
     SERVER_FORGOT,    /* leases may have ended early                        */
     SERVER_EMPTIED,   /* the same, by a restart, which its uptime gives away */
@@ -74,6 +74,8 @@ struct event {
     bool fenced;    /* SAID_ACQUIRED came with a fence                           */
     uint64_t fence;
     int64_t lag;    /* of an answer: how much of the call the machine was busy   */
+    bool in_outage; /* of an answer: each server has failed since it last replied */
+    int64_t heard;  /* the last reply since the answer before, errors aside; or 0 */
     int server;     /* of an event of a proxy or a server; from 0                */
     bool on_key;    /* SERVER_REPLIED to a request that names the key, no error  */
     bool scripted;  /* SERVER_RAN the command inside a script                    */
@@ -105,6 +107,9 @@ struct timeline {
     bool uses_redis;       /* otherwise the servers know nothing of the lock */
     bool lacks_traffic;    /* there was too much to record */
     bool signals_missed;   /* a worker kept running after SIGSTOP */
+    bool uses_notifications;   /* a worker has subscribed to those about keys */
+    bool has_equal_clocks;     /* a control: the story's clocks do not jump */
+    unsigned not_of_clock;     /* a bit for each rule whose breach no clock explains */
     enum ending ending;
     char why[2 * TEXT_MAX];
 };
@@ -128,7 +133,8 @@ __attribute__((format(printf, 5, 6))) struct event *timeline_add_at(struct timel
  * since `sent`, this moves the last event, which is that report, ahead of it. */
 void timeline_put_before_reply(struct timeline *timeline, int worker, int64_t sent);
 
-/* Ends the run early; the first reason is kept. Returns false, for the caller to pass on. */
+/* Ends the run early; the first reason is kept. Returns false, for the caller to pass on. With
+ * END_COMPLETE the run goes on, and the text says what a pass does not cover. */
 __attribute__((format(printf, 3, 4))) bool
 timeline_end(struct timeline *timeline, enum ending ending, const char *format, ...);
 

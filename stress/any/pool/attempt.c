@@ -101,3 +101,16 @@ void attempt_judge(struct run *run, const bool *accepted)
     }
     run->result = result_of(run, accepted);
 }
+
+void attempt_compare(struct run *run, const struct run *control, const bool *accepted)
+{
+    bool is_whole = control->timeline.ending == END_COMPLETE;
+    for (int rule = 0; rule < RULES; rule++) {
+        if (!is_whole || control->ruling.breaches[rule].event != NULL) {
+            run->timeline.not_of_clock |= 1U << rule;
+        }
+    }
+
+    run->seconds = control->seconds;   /* of both */
+    attempt_judge(run, accepted);
+}

@@ -30,4 +30,7 @@ bool attempt_open(struct stage *stage, const struct story *story);
 /* Sets the run's ruling and result from its timeline. `accepted` has an entry for each rule. */
 void attempt_judge(struct run *run, const bool *accepted);
 
+/* Judges the run again, after the same story has run with equal clocks. */
+void attempt_compare(struct run *run, const struct run *control, const bool *accepted);
+
 #endif /* ANY_ATTEMPT_H */

@@ -30,6 +30,7 @@ struct job {
     int64_t began;
     struct story story;
     struct run run;
+    struct run suspect;   /* it may blame a clock, and `run` is its control; else no story */
 };
 
 /* What a player writes once its stage is open, or has failed to open. */
@@ -151,6 +152,28 @@ static void leave_parent(const struct pool *pool, pid_t parent, int parent_end)
 
 /* ---------------------------------------------------------------------------------- the parent */
 
+/* A clock is blamed only for what does not happen with equal clocks. Returns true if the story must
+ * run again to show that. */
+static bool advance_control(const struct pool *pool, struct job *job)
+{
+    struct run *run = &job->run;
+    if (job->suspect.story != NULL) {
+        attempt_compare(&job->suspect, run, pool->accepted);
+        timeline_free(&run->timeline);
+        *run = job->suspect;
+        job->suspect = (struct run){0};
+        return false;
+    }
+    if (run->ruling.breaches[RULE_CLIENT_CLOCK].event == NULL) {
+        return false;
+    }
+
+    job->suspect = *run;
+    run->timeline = (struct timeline){0};
+    run->attempts--;   /* for the same lease */
+    return true;
+}
+
 static void finish(struct pool *pool, struct job *job)
 {
     struct run *run = &job->run;
@@ -161,6 +184,8 @@ static void finish(struct pool *pool, struct job *job)
                    run->attempts < pool->attempts && stage_interrupted == 0;
     if (repeats) {
         pool->on_repeat(run);
+    } else {
+        repeats = advance_control(pool, job);
     }
     job->state = repeats ? JOB_QUEUED : JOB_FINISHED;
     pool->finished += !repeats;
@@ -219,6 +244,7 @@ static void start(struct pool *pool, struct job *job)
     struct timeline *timeline = &job->run.timeline;
     timeline_free(timeline);
     timeline->servers = pool->servers;
+    timeline->has_equal_clocks = job->suspect.story != NULL;
     timeline->lease = attempt_lease(&job->story, pool->subject.first_lease, job->run.attempts++);
     job->began = relay_clock_us();
     job->state = JOB_STARTING;
@@ -342,6 +368,7 @@ static void advance(struct pool *pool)
 {
     if (pool->given != NULL) {
         timeline_free(&pool->given->run.timeline);
+        timeline_free(&pool->given->suspect.timeline);
         free(pool->given);
     }
     pool->given = pool->first;

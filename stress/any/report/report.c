@@ -50,7 +50,8 @@ static size_t count_evidence(const struct run *run)
 /* What there is to say besides the result. If there is a remark, `separator` comes before it. */
 static void print_remarks(FILE *out, const struct run *run, const char *separator)
 {
-    if (run->result == SKIPPED || run->result == NOT_PROVEN) {
+    bool has_caveat = run->result == PASSED && *run->timeline.why != '\0';
+    if (run->result == SKIPPED || run->result == NOT_PROVEN || has_caveat) {
         fprintf(out, "%s%s", separator, run->timeline.why);
         separator = "; ";
     }
@@ -216,6 +217,7 @@ static void json_gaps(FILE *out, const struct report *report)
     const int *left_out = report->left_out;
     fprintf(out, "\"without_redis\": %s,\n", report->without_redis ? "true" : "false");
     fprintf(out, "\"signals_missed\": %s,\n", report->signals_missed ? "true" : "false");
+    fprintf(out, "\"uses_notifications\": %s,\n", report->uses_notifications ? "true" : "false");
     fprintf(out, "\"left_out\": {\"scenarios\": %d, \"situations\": %d, \"runs\": %d},\n",
             left_out[UNIT_SCENARIO], left_out[UNIT_SITUATION], left_out[UNIT_RUN]);
 }
@@ -481,6 +483,7 @@ void report_add(struct report *report, const struct run *run)
     report->runs++;
     examples_offer(&report->examples, run, report->options.accepted);
     count_skipped(report, run);
+    report->uses_notifications |= run->timeline.uses_notifications;
     for (int rule = 0; rule < RULES; rule++) {
         report->found[rule] += run->ruling.breaches[rule].event != NULL;
     }
@@ -530,6 +533,11 @@ static void print_gaps(FILE *out, const struct report *report)
     }
     if (report->signals_missed) {
         fputs("; signals did not reach the worker", out);
+    }
+    if (report->uses_notifications) {
+        fputs("; the lock subscribes to keyspace notifications, which are on here "
+              "but off by default",
+              out);
     }
 
     const char *separator = "; --skip left out";

@@ -58,6 +58,7 @@ struct report {
     int left_out[UNITS];           /* in all rounds                             */
     bool without_redis;            /* the lock works, but not through REDIS_URL */
     bool signals_missed;           /* in any run                                */
+    bool uses_notifications;       /* in any run                                */
     char why_early[3 * TEXT_MAX];  /* empty unless the test has ended early     */
     char *last_timeline;           /* of the run that has ended it, or NULL     */
     FILE *json;                    /* or NULL                                   */

@@ -206,7 +206,8 @@ void backend_close(struct backend *backend)
 
 bool backend_is_up(const struct backend *backend)
 {
-    return backend->master.pid != 0 && !backend->stopped && !backend->full;
+    return backend->master.pid != 0 && !backend->stopped && !backend->full &&
+           backend->refusal == REFUSAL_NONE;
 }
 
 static bool restart(struct backend *backend)
@@ -214,6 +215,7 @@ static bool restart(struct backend *backend)
     struct server *master = &backend->master;
     bool begun = server_begin(master);
     backend->restarted = true;
+    backend->refusal = REFUSAL_NONE;
     for (int i = 0; begun && i < PAUSES_MAX && !server_ended(master); i++) {
         if (server_answers(master)) {
             return start_monitor(backend);
@@ -232,7 +234,8 @@ bool backend_restore(struct backend *backend)
         return restart(backend);
     }
     server_thaw(&backend->master);
-    return !was_full || configure(backend, "maxmemory", "0");
+    return backend_refuse(backend, REFUSAL_NONE) &&
+           (!was_full || configure(backend, "maxmemory", "0"));
 }
 
 bool backend_stop(struct backend *backend)
@@ -266,6 +269,11 @@ bool backend_fill(struct backend *backend)
     note(backend, SERVER_FULL, "refuses writes");
     backend->full = true;
     return configure(backend, "maxmemory", "1");
+}
+
+bool backend_demote(struct backend *backend)
+{
+    return backend_refuse(backend, REFUSAL_READONLY);
 }
 
 /* A full server evicts before it runs its next command. */

@@ -38,7 +38,7 @@ void backend_show_keys(struct backend *backend, const char *name);
 
 bool backend_is_up(const struct backend *backend);
 
-/* Ends every fault: the server runs, and has memory. */
+/* Ends every fault: the server runs, and accepts writes. */
 bool backend_restore(struct backend *backend);
 
 bool backend_stop(struct backend *backend);
@@ -46,6 +46,7 @@ bool backend_kill(struct backend *backend);
 bool backend_restart_empty(struct backend *backend);
 bool backend_flush_scripts(struct backend *backend);
 bool backend_fill(struct backend *backend);
+bool backend_demote(struct backend *backend);
 bool backend_evict(struct backend *backend);
 bool backend_shift_clock(struct backend *backend, int64_t jump);
 

@@ -49,6 +49,9 @@ struct gate {
     bool jammed;       /* all requests are held back, and none is lost            */
     int64_t delay;     /* of every reply: the server is slow                      */
     bool cut_off;      /* drop all bytes, and leave the connections open          */
+    bool is_shut;      /* its port refuses connections                            */
+    bool is_failing;   /* a fault or an error has followed the last good reply    */
+    int64_t heard;     /* when the client got that reply; its answer clears this  */
     bool used;         /* the client has sent more than PING and the like         */
     const struct process *process;   /* of the worker                             */
     bool is_direct;    /* it had a TCP socket during such a request               */
@@ -67,6 +70,9 @@ void gate_run(struct gate *gate);
 /* Closes all connections. New ones lead to this server. */
 void gate_redirect(struct gate *gate, const char *path);
 void gate_disconnect(struct gate *gate);
+
+/* Closes all connections, and refuses new ones, as the host of a dead server does. */
+void gate_shut(struct gate *gate);
 
 void gate_arm(struct gate *gate, enum trap trap, const struct aim *aim);
 void gate_disarm(struct gate *gate);

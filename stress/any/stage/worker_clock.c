@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 static const char *inherited(const char *name)
@@ -33,4 +34,10 @@ bool worker_clock_open(struct worker_clock *clock, const char *directory, int in
 bool worker_clock_was_read(const struct worker_clock *clock)
 {
     return access(clock->witness, F_OK) == 0;
+}
+
+bool worker_clock_was_ignored(const struct worker_clock *clock)
+{
+    struct stat status;
+    return stat(clock->witness, &status) == 0 && status.st_size == 0;
 }

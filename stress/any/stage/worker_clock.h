@@ -20,4 +20,7 @@ bool worker_clock_open(struct worker_clock *clock, const char *directory, int in
  * does not, and nor does one in Go or in another container. */
 bool worker_clock_was_read(const struct worker_clock *clock);
 
+/* Has it read other clocks during the shift, but never the time of day? */
+bool worker_clock_was_ignored(const struct worker_clock *clock);
+
 #endif /* ANY_WORKER_CLOCK_H */

@@ -27,6 +27,15 @@ static bool is_unheard(const struct stage *stage, const struct worker *worker)
 
 static bool end_too_late(struct stage *stage, const struct worker *worker)
 {
+    /* Such a holder has no lease, so no repetition could prove more. */
+    struct ruling ruling;
+    judge_timeline(stage->timeline, &ruling);
+    for (int i = 0; i < WORKERS; i++) {
+        if (stage->workers[i].holds && ruling.failed_open[i]) {
+            return true;
+        }
+    }
+
     return timeline_end(stage->timeline, END_SLOW,
                         "the holder's lease may have ended before %c could react",
                         worker_letter(worker->index));
@@ -83,8 +92,20 @@ bool await_decision(struct stage *stage, const struct worker *worker, int64_t sp
     return good;
 }
 
+static bool may_have_seen_shift(const struct stage *stage)
+{
+    for (const struct worker *each = stage->workers; each < stage->workers + WORKERS; each++) {
+        if (each->clock.wall.shift_us != 0 && !worker_clock_was_ignored(&each->clock)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void check_proof(struct stage *stage)
 {
+    stage->timeline->not_of_clock = may_have_seen_shift(stage) ? 0 : ~0U;
+
     struct ruling ruling;
     judge_timeline(stage->timeline, &ruling);
     if (stage->unheard != NULL && ruling.breaches[RULE_STARVED].event == NULL) {
