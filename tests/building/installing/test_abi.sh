@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../../.." || exit 1
 unset MAKEFLAGS MAKELEVEL MFLAGS
 sources=$PWD
 mkdir "$work/copy"
-tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/copy"
+copy_sources . "$work/copy"
 cd "$work/copy" || exit 1
 
 abi() { run 300 sh tools/abi.sh "$1"; }

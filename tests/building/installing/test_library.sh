@@ -11,7 +11,7 @@ export CFLAGS='-O0 -g0'
 user=$work/user
 copy=$user/subprojects/dlock
 mkdir -p "$copy"
-tar -c --exclude=./build --exclude=./.git . | tar -x -C "$copy"
+copy_sources . "$copy"
 sed '/^#endif .* DLOCK_H /q' dlock.h >"$work/public.h"
 start_server
 

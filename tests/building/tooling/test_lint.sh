@@ -5,7 +5,7 @@ cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS
 mkdir "$work/the copy"
-tar -c --exclude=./build --exclude=./.git . | tar -x -C "$work/the copy"
+copy_sources . "$work/the copy"
 cd "$work/the copy" || exit 1
 new=stress/new/nested
 mkdir -p "$new"

@@ -27,6 +27,14 @@ run 60 env -C "$work/origin" sh -ec 'git init -q; git -c core.autocrlf=true add 
     git -c core.autocrlf=true checkout-index -a --prefix=../windows/'
 check 'autocrlf changes no script and no seed' diff -rq -x .git "$work/origin" "$work/windows"
 
+# --- a container, in which root works in another user's folder
+
+mkdir "$work/copied"
+[ "$(id -u)" != 0 ] || chown -R 65534 "$work/origin"
+copy_sources "$work/origin" "$work/copied"
+run 60 env -C "$work/copied" GIT_CONFIG_GLOBAL=/dev/null sh -ec 'git init -q; git add run.sh'
+check 'git works in a copy of the sources, whichever user owns them' is "$status" 0
+
 # --- apt
 
 stand_in sudo 'exec "$@"'

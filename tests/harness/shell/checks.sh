@@ -159,6 +159,12 @@ until_true() {
     done
 }
 
+# copy_sources FROM TO: as root, tar would keep the owner of a folder that is mounted into a
+# container, and git refuses to work in another user's folder.
+copy_sources() {
+    tar -c -C "$1" --exclude=./build --exclude=./.git . | tar -x --no-same-owner -C "$2"
+}
+
 server_script=$PWD/tools/packages/server.sh
 # server_failed LOG: shows why a server did not start, and fails.
 server_failed() { tail -n 4 "$1" | sed 's/^/  server: /' >&2 && false; }

@@ -43,7 +43,7 @@ man_block() {
 check_out() {
     checkout=${work:?}/dlock
     mkdir "$checkout"
-    tar -c -C "$top" --exclude=./build --exclude=./.git . | tar -x -C "$checkout"
+    copy_sources "$top" "$checkout"
 }
 
 # borrow PLACE PROGRAM [OPTIONS]: puts a program that is already built into the checkout, where make
