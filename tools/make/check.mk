@@ -7,7 +7,7 @@
 # - The simulator runs 400 plain lives, 100 with TLS, 100 with one address, 40 with a hot key, and
 #   300 of each other kind.
 # - `test-programs` runs 60 programs per sanitizer, and `test-cxx` two of its six variants.
-# - `test-releases` tries the first and the last release.
+# - `test-releases` builds the first release, and the newest before the current version.
 # - Each fuzzer tries at most 2,000 inputs, with a fixed seed.
 # - `stress-power` makes two runs on each set-up: see --check in tools/power.sh.
 # - `mutants` runs with QUICK=1, and with --since for the last 30 commits.

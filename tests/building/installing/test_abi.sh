@@ -73,6 +73,11 @@ abi record
 check 'an incompatible change is not recorded' \
     eval "is $status 1 && diff -r '$sources/tools/abi' tools/abi"
 
+cp build/abi/current.xml tools/abi/*.xml
+run 300 sh tools/abi.sh check today/current.xml
+check "a release's own description counts too" fails_with 'breaks programs' dlocki_draw
+cp "$sources"/tools/abi/*.xml tools/abi
+
 # --- additions ---
 
 change 's/^DLOCK_DEF int dlock_version(void)$/void dlock_added(void) {} &/
