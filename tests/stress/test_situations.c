@@ -156,6 +156,37 @@ TEST(a_lease_that_the_servers_lack_is_a_violation_unless_they_lost_it)
     assert_good();
 }
 
+TEST(a_lock_that_lasts_too_long_is_a_violation)
+{
+    hold_with_note(NOTE_OVERDRAWN);
+    assert_bad(FINDING_OVERDRAWN, 1);
+}
+
+/* At 100, process 0 shortens its claim to `until`, and never releases. A rival enters at `at`. */
+static void shorten(int64_t until, int64_t at)
+{
+    clear(2, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    write_note(0, NOTE_SHORTENED, 0, 100)->until = until;
+    write_note(0, NOTE_LEAVING, 0, 900);
+    hold(1, at - 5, at, at + 5, 2);
+}
+
+TEST(a_shortened_claim_excludes_rivals_until_its_new_end)
+{
+    shorten(500, 510);
+    assert_good();
+
+    shorten(500, 490);
+    assert_bad(FINDING_OVERLAP, 1);
+}
+
+TEST(a_shortened_claim_does_not_excuse_an_earlier_overlap)
+{
+    shorten(30, 60);
+    assert_bad(FINDING_OVERLAP, 1);
+}
+
 TEST(a_stale_extend_is_a_violation_only_for_a_wrong_owner)
 {
     hold_with_note(NOTE_STALE_EXTEND);

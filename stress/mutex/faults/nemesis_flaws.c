@@ -71,7 +71,12 @@ static bool set_clocks_back(struct nemesis *nemesis, struct lane *lane)
     if (clocks == NULL) {
         return false;
     }
-    if (!clocks_set_back(clocks, step_us, (int)between(lane, 0, clocks->count - 1))) {
+
+    _Atomic int64_t *set_at = &nemesis->options.work->witness->clock_set_at;
+    atomic_store(set_at, INT64_MAX);
+    bool is_set = clocks_set_back(clocks, step_us, (int)between(lane, 0, clocks->count - 1));
+    atomic_store(set_at, now_us());
+    if (!is_set) {
         give_up(nemesis, "cannot set a clock back: %s", strerror(errno));
         return false;
     }

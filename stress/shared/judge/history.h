@@ -24,15 +24,17 @@ enum note_kind {
     NOTE_GUARDED,   /* a write through DLOCK_IF_HELD: `before` was read, and `after` was
                        overwritten; code: enum guarded                                         */
     NOTE_STALE,     /* dlock_is_acquired said false inside: the process stopped working there  */
-    NOTE_LEAVING,   /* dlock_release is about to be called                                     */
+    NOTE_LEAVING,   /* dlock_release is about to be called; without LEFT, the lock expires     */
     NOTE_LEFT,      /* it answered; code, DLOCK_OK: it was still ours                          */
     NOTE_CLASH,     /* the witness found `other` inside, whose validity ends `until`, later    */
     NOTE_OLD_FENCE, /* valid, and yet the witness had seen fence `before`, not below ours      */
     NOTE_OVERLONG,  /* it relies on the lock until `after`; the server may expire it at `until` */
+    NOTE_OVERDRAWN,     /* its lock lasts longer than it has asked for                         */
     NOTE_WRONG_OWNER,   /* a server has accepted an extend from an owner that holds nothing    */
     NOTE_UNCONFIRMED,   /* its lease began while too few servers could confirm it              */
     NOTE_DEGRADED,      /* fail_open applied, although the process saw no sign of an outage    */
     NOTE_STALE_EXTEND,  /* a server has run an extend for less than the holder relies on       */
+    NOTE_SHORTENED,     /* still inside, but from now on it relies only on `until`             */
     NOTE_GARBLED,       /* dlock has closed a connection because of an invalid reply           */
     NOTE_DIED       /* the process ended, or was killed, then; noted by the parent; code: the
                        signal, 0 = none                                                        */
@@ -57,7 +59,7 @@ enum manner {
 
 struct note {
     int64_t at;       /* microseconds; WROTE, FENCED, GUARDED: before the write */
-    int64_t until;    /* ENTERED, RENEWED, CLASH; WROTE, FENCED, GUARDED: after the write */
+    int64_t until;    /* ENTERED, RENEWED, SHORTENED, CLASH; for a write: after it */
     uint64_t fence;   /* ENTERED, WROTE, FENCED, OLD_FENCE */
     uint64_t before;  /* WROTE, FENCED, GUARDED, OLD_FENCE */
     uint64_t after;   /* WROTE, FENCED, GUARDED, OVERLONG */

@@ -122,6 +122,8 @@ void hear_charge(struct court *court, const struct charge *charge)
         finding.kind = FINDING_OLD_FENCE;
     } else if (note->kind == NOTE_OVERLONG) {
         finding.kind = FINDING_OVERLONG;
+    } else if (note->kind == NOTE_OVERDRAWN) {
+        finding.kind = FINDING_OVERDRAWN;
     } else if (note->kind == NOTE_WRONG_OWNER) {
         finding.kind = FINDING_WRONG_OWNER;
     } else if (note->kind == NOTE_UNCONFIRMED) {

@@ -67,6 +67,9 @@ static void collect_process(struct painter *painter, int process)
         case NOTE_RENEWED:
             doing.until = note->until > doing.until ? note->until : doing.until;
             break;
+        case NOTE_SHORTENED:
+            doing.until = note->until;
+            break;
         case NOTE_DIED:
             add_bar(painter, BAR_LEASE, process, doing.key, note->at, doing.until);
             end_doing(painter, process, &doing, note->at);
@@ -96,7 +99,8 @@ struct lease lease_at(const struct painter *painter, int process, int64_t at)
         }
         if (note->kind == NOTE_ENTERED) {
             lease = (struct lease){note->at, note->until};
-        } else if (note->kind == NOTE_RENEWED && note->until > lease.until) {
+        } else if (note->kind == NOTE_SHORTENED ||
+                   (note->kind == NOTE_RENEWED && note->until > lease.until)) {
             lease.until = note->until;
         }
     }

@@ -133,6 +133,9 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_RENEWED:
         hold->until = larger(hold->until, note->until);
         return inside;
+    case NOTE_SHORTENED:
+        hold->until = smaller(hold->until, larger(note->at, note->until));
+        return inside;
     case NOTE_STALE:
         hold->stale = true;
         hold->stay = smaller(hold->stay, note->at);
@@ -154,7 +157,7 @@ static bool reader_inside(struct reader *reader, const struct note *note)
     case NOTE_FENCED:
         reader_write(reader, note);
         return inside;
-    default:   /* CLASH, OLD_FENCE, OVERLONG, WRONG_OWNER, UNCONFIRMED, DEGRADED, GUARDED */
+    default:   /* CLASH to DEGRADED, and GUARDED */
         court->charges[court->charge_count++] =
             (struct charge){note, (size_t)(hold - court->holds)};
         return note->kind == NOTE_DEGRADED ? asking : inside;

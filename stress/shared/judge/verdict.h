@@ -28,6 +28,7 @@
     X(LEDGER, "ledger", "a counter does not match its writes", true) \
     X(GONE, "gone", "a lock was lost during its lease", true) \
     X(OVERLONG, "overlong", "a holder relied on more of its lease than is safe", true) \
+    X(OVERDRAWN, "overdrawn", "a lock lasted longer than its holder had asked for", true) \
     X(WRONG_OWNER, "wrong_owners", "an extend succeeded for an owner without the lock", true) \
     X(UNCONFIRMED, "unconfirmed", "a holder had a lease that too few servers could confirm", true) \
     X(EXPIRED, "expired", "a renewed lock expired during planned maintenance", true) \

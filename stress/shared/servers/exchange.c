@@ -72,6 +72,9 @@ static bool has_effect(enum proxy_aim aim, const redisReply *reply)
     if (reply->type == REDIS_REPLY_INTEGER) {
         return aim == PROXY_GRANT || (reply->integer & link_was_held) != 0;
     }
+    if (aim == PROXY_EXTEND) {   /* an adoption or a job replies with an array only if it is held */
+        return reply->elements > 0;
+    }
     return aim == PROXY_GRANT && reply->elements > 0 && reply->element[0]->integer == link_granted;
 }
 

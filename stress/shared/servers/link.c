@@ -380,7 +380,9 @@ bool link_acquires(const char *bytes, size_t length)
 bool link_extends(const char *bytes, size_t length)
 {
     return link_runs(bytes, length, DLOCKI_SCRIPT_EXTEND) ||
-           link_runs(bytes, length, DLOCKI_SCRIPT_PROLONG);
+           link_runs(bytes, length, DLOCKI_SCRIPT_PROLONG) ||
+           link_runs(bytes, length, DLOCKI_SCRIPT_ADOPT) ||
+           link_runs(bytes, length, DLOCKI_SCRIPT_ONCE);
 }
 
 const char *link_extend_script(bool is_shared)

@@ -127,24 +127,37 @@ static int64_t end_after(int64_t left_ms)
     return left_ms == UNKNOWN ? INT64_MAX : now_us() + (left_ms + 1) * 1000;
 }
 
+static struct stored stored_for(int64_t left_ms)
+{
+    return (struct stored){left_ms, end_after(left_ms)};
+}
+
+/* Adds a value to `count` others, of which the largest is first. */
+static void insert_sorted(int64_t *values, int count, int64_t value)
+{
+    int at = count;
+    for (; at > 0 && values[at - 1] < value; at--) {
+        values[at] = values[at - 1];
+    }
+    values[at] = value;
+}
+
 /* Each server may store another owner of the holder's factory. */
-static int64_t majority_ends(const struct work *work, const struct claim *claim)
+static struct stored ask_majority(const struct work *work, const struct claim *claim)
 {
     char factory[FACTORY_LENGTH + 1];
     (void)snprintf(factory, sizeof factory, "%.*s", FACTORY_LENGTH, claim->owner);
     const struct claim any_owner = {.key = claim->key, .owner = factory};
 
-    int64_t ends[SERVERS_MAX] = {0};   /* the latest first */
+    int64_t rests[SERVERS_MAX] = {0};
+    int64_t ends[SERVERS_MAX] = {0};
     int count = link_servers(work->url);
     for (int nth = 0; nth < count; nth++) {
-        int64_t end = end_after(ask_in_quorum(work, &any_owner, exclusive_script, nth));
-        int at = nth;
-        for (; at > 0 && ends[at - 1] < end; at--) {
-            ends[at] = ends[at - 1];
-        }
-        ends[at] = end;
+        int64_t left_ms = ask_in_quorum(work, &any_owner, exclusive_script, nth);
+        insert_sorted(rests, nth, left_ms);
+        insert_sorted(ends, nth, end_after(left_ms));
     }
-    return ends[count / 2];
+    return (struct stored){rests[count / 2], ends[count / 2]};
 }
 
 /* Do our connections lead to the servers that must store the lock? Among the user's servers, the
@@ -172,27 +185,28 @@ static int64_t ask_promoted(const struct work *work, const struct claim *claim, 
     return now_us() < atomic_load(&work->witness->promoted_until) ? number : UNKNOWN;
 }
 
-int64_t audit_lease_ends(const struct work *work, const struct claim *claim)
+struct stored audit_lease(const struct work *work, const struct claim *claim)
 {
     const char *script = claim->is_shared ? shared_script : exclusive_script;
     if (now_us() < atomic_load(&work->witness->promoted_until)) {
-        return end_after(ask_promoted(work, claim, script));
+        /* It may have missed a request that shortened the lease. */
+        return (struct stored){UNKNOWN, end_after(ask_promoted(work, claim, script))};
     }
 
     int64_t settled_at = atomic_load(&work->witness->settled_at);
     if (!can_ask(work, settled_at)) {
-        return INT64_MAX;
+        return stored_for(UNKNOWN);
     }
 
-    int64_t ends;
+    struct stored stored;
     if ((work->traits & TRAIT_QUORUM) != 0) {
-        ends = majority_ends(work, claim);
+        stored = ask_majority(work, claim);
     } else {
-        ends = end_after(ask_master(work, claim, script));
+        stored = stored_for(ask_master(work, claim, script));
     }
 
     bool has_stayed_settled = atomic_load(&work->witness->settled_at) == settled_at;
-    return has_stayed_settled ? ends : INT64_MAX;
+    return has_stayed_settled ? stored : stored_for(UNKNOWN);
 }
 
 bool audit_send_stale_extend(const struct work *work, const struct claim *claim)

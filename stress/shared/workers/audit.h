@@ -11,9 +11,14 @@ struct claim {
     bool is_shared;
 };
 
-/* Asks when this holder's lease expires on its master, or on a majority of a quorum. Returns an
- * instant that is not earlier than that, or INT64_MAX if it is unknown. */
-int64_t audit_lease_ends(const struct work *work, const struct claim *claim);
+/* The rest of a stored lease lies between these two. */
+struct stored {
+    int64_t least_ms;   /* negative if it is unknown  */
+    int64_t ends_by;    /* INT64_MAX if it is unknown */
+};
+
+/* Asks for this holder's lease on its master, or on a majority of a quorum. */
+struct stored audit_lease(const struct work *work, const struct claim *claim);
 
 /* Runs the library's extend script with a very short lease, as if an earlier request had been
  * delayed in the network. True: a server has accepted it. */

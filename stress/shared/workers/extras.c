@@ -6,6 +6,8 @@ enum {
     UNFENCED_ONE_IN = 12,
     LABEL_ONE_IN = 16,
     MARGIN_ONE_IN = 8,
+    RENEWED_ONE_IN = 4,
+    UNLIMITED_ONE_IN = 3,    /* of these */
     MARGIN_PARTS = 4,        /* of the shortest lease                                        */
     LATE_US = 50000,         /* a later call may have met a timeout, on a busy machine       */
     OUTAGE_US = 2000000      /* after a lost connection, fail_open may skip the server       */
@@ -26,6 +28,18 @@ void extras_draw(dlock_options *options, enum manner manner, int64_t least_lease
     }
     if (random_below(LABEL_ONE_IN) == 0) {
         options->label = "stress test";
+    }
+}
+
+void extras_draw_renewal(dlock_options *options, uint64_t (*random_below)(uint64_t))
+{
+    if (options->auto_renew || random_below(RENEWED_ONE_IN) != 0) {
+        return;
+    }
+
+    options->auto_renew = true;
+    if (random_below(UNLIMITED_ONE_IN) != 0) {
+        options->max_hold_ms = 1 + (int64_t)random_below((uint64_t)options->expiry_ms * 3 / 2);
     }
 }
 

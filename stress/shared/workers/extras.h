@@ -10,6 +10,10 @@
 void extras_draw(dlock_options *options, enum manner manner, int64_t least_lease_ms,
                  uint64_t (*random_below)(uint64_t));
 
+/* Sometimes adds auto_renew to a request that lacks it, whatever its lease and margin. Most of these
+ * get a max_hold_ms, which may be shorter or longer than the lease. */
+void extras_draw_renewal(dlock_options *options, uint64_t (*random_below)(uint64_t));
+
 /* One call that acquires. */
 struct attempt {
     int64_t due_at;          /* when its wait ends */

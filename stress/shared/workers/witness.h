@@ -29,6 +29,7 @@ struct witness {
     _Atomic int64_t lag_since;      /* too few replicas run to confirm a lease; 0 = enough do */
     _Atomic int64_t erased_at;      /* a quorum's majority was down then, without its data */
     _Atomic int64_t settled_at;     /* until then, a server may lack a lock that is held */
+    _Atomic int64_t clock_set_at;   /* no server's clock was set back after this */
     _Atomic bool straggles;         /* requests are about to be held back: see stragglers.h */
     _Atomic bool awaits_gate;       /* but not yet, so acquires wait */
     _Atomic int promoted_port;      /* of a new master that must store every lease, */

@@ -7,6 +7,8 @@
 
 enum {
     STALE_ONE_IN = 32,   /* of the holds: a stale extend reaches the server */
+    EXCESS_MS = 25,      /* a stored lease may be rounded up, or a clock be corrected */
+    LATE_LEASES = 3,     /* after max_hold_ms: a renewal and a failover's check can be sent late */
     RENEWAL_MS = 2       /* a validity that seems to grow by so little was rounded */
 };
 
@@ -65,6 +67,28 @@ static void witness_lease_ends(int64_t stored_until)
     }
 }
 
+/* A lock that lasts too long gives no second holder, but blocks its rivals if its holder fails. */
+static void suspect_overdrawn(void)
+{
+    if (!me.is_overdrawn && now_us() < me.until) {
+        suspect(note_of(NOTE_OVERDRAWN));
+        me.is_overdrawn = true;
+    }
+}
+
+static bool outlasts_max_hold(void)
+{
+    int64_t most_ms = me.options.max_hold_ms + LATE_LEASES * me.lease_ms;
+    return me.options.max_hold_ms != 0 && me.until > me.leased_at + most_ms * 1000;
+}
+
+/* A clock that is set back lengthens every lease. Only on private servers is that known. */
+static bool has_steady_clock(void)
+{
+    bool is_private = (me.work->traits & TRAIT_PRIVATE) != 0;
+    return is_private && atomic_load(&me.witness->clock_set_at) < me.round_at;
+}
+
 /* A stopped replica confirms nothing, and nor does a quorum's server that must still abstain. */
 static bool is_unconfirmed(void)
 {
@@ -85,6 +109,9 @@ static void witness_validity(void)
     if (is_unconfirmed()) {
         suspect(note_of(NOTE_UNCONFIRMED));
     }
+    if (outlasts_max_hold()) {
+        suspect_overdrawn();
+    }
     witness_lease_ends(now_us() + me.lease_ms * 990);
 }
 
@@ -93,11 +120,17 @@ static struct claim own_claim(void)
     return (struct claim){.key = me.key, .owner = me.owner, .is_shared = me.seat != SEAT_ALONE};
 }
 
-/* The server must store the lock for as long as the holder relies on it. */
+/* The server must store the lock for as long as the holder relies on it, and for no longer than
+ * the holder has asked. */
 static void audit(void)
 {
     const struct claim claim = own_claim();
-    witness_lease_ends(audit_lease_ends(me.work, &claim));
+    const struct stored stored = audit_lease(me.work, &claim);
+
+    witness_lease_ends(stored.ends_by);
+    if (stored.least_ms > me.lease_ms + EXCESS_MS && has_steady_clock()) {
+        suspect_overdrawn();
+    }
 }
 
 /* A stale extend must not shorten our lease, and must fail if its owner holds nothing. Each process
@@ -119,6 +152,32 @@ static void provoke_stale_extend(void)
     audit();
 }
 
+static void move_claim(int kind, int64_t until)
+{
+    struct note what = note_of(kind);
+    me.until = until;
+    what.until = until;
+    tape_append(me.tape, &what);
+    show_until(until);
+}
+
+static void lengthen_claim(int64_t until)
+{
+    if (until > me.until + RENEWAL_MS * 1000) {
+        move_claim(NOTE_RENEWED, until);
+        witness_validity();
+    }
+}
+
+/* Call this before a request that may end the lock early. */
+static void shorten_claim(int64_t until)
+{
+    me.promised = 0;
+    if (until < me.until) {
+        move_claim(NOTE_SHORTENED, until);
+    }
+}
+
 /* Is it still ours? Notes a validity that has grown, or that it has ended. */
 static bool still_inside(void)
 {
@@ -127,14 +186,7 @@ static bool still_inside(void)
         note(NOTE_STALE, dlock_why(lock)->code);
         return false;
     }
-    if (until > me.until + RENEWAL_MS * 1000) {
-        struct note what = note_of(NOTE_RENEWED);
-        me.until = until;
-        what.until = until;
-        tape_append(me.tape, &what);
-        show_until(until);
-        witness_validity();
-    }
+    lengthen_claim(until);
     return true;
 }
 
