@@ -1,5 +1,6 @@
 /* The stress test claims a dangerous situation only if it happened, and says which did not. */
 #define _GNU_SOURCE
+#include "stress/shared/workers/extras.h"
 #include "tests/stress/paper.h"
 
 #include <stdlib.h>
@@ -338,6 +339,23 @@ static uint64_t degraded_with_fault(int fault, int process, int64_t ended_at)
     degrade();
     write_fault(fault, process, ended_at - 100, ended_at);
     return judged()->found[FINDING_DEGRADED];
+}
+
+/* Is a prompt degraded hold judged, `after_us` after this call? No connection ends. */
+static bool is_judged_after(int64_t late_us, bool is_degraded, int64_t after_us)
+{
+    struct outages outages = {0};
+    (void)outages_note_call(&outages, DEGRADED_AT, late_us, 0, is_degraded);
+    return outages_note_call(&outages, DEGRADED_AT + after_us, 0, 0, true);
+}
+
+TEST(a_call_that_gave_up_on_a_cluster_explains_the_next_degraded_holds)
+{
+    assert_false(is_judged_after(2500000, true, 900000));
+
+    assert_true(is_judged_after(2500000, true, 2100000));
+    assert_true(is_judged_after(2500000, false, 1000));
+    assert_true(is_judged_after(200000, true, 1000));
 }
 
 TEST(only_a_recent_fault_that_hit_the_process_explains_a_degraded_hold)

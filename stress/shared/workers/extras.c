@@ -10,7 +10,8 @@ enum {
     UNLIMITED_ONE_IN = 3,    /* of these */
     MARGIN_PARTS = 4,        /* of the shortest lease                                        */
     LATE_US = 50000,         /* a later call may have met a timeout, on a busy machine       */
-    OUTAGE_US = 2000000      /* after a lost connection, fail_open may skip the server       */
+    GAVE_UP_US = 1000000,    /* a call that is so late has waited for a server in vain */
+    OUTAGE_US = 2000000      /* after a sign of an outage, fail_open may skip the server       */
 };
 
 void extras_draw(dlock_options *options, enum manner manner, int64_t least_lease_ms,
@@ -43,6 +44,19 @@ void extras_draw_renewal(dlock_options *options, uint64_t (*random_below)(uint64
     }
 }
 
+/* A cluster on a busy machine can be down without a fault. It then keeps its connections, and dlock
+ * retries until the call's time is up. A prompt degraded hold is no sign, or a wrong one would
+ * excuse the next. */
+bool outages_note_call(struct outages *outages, int64_t now, int64_t late_us, uint64_t disconnects,
+                       bool is_degraded)
+{
+    bool gave_up = is_degraded && late_us >= GAVE_UP_US;
+    if (gave_up || disconnects != outages->disconnects) {
+        *outages = (struct outages){disconnects, now};
+    }
+    return late_us < LATE_US && now - outages->seen_at > OUTAGE_US;
+}
+
 void attempt_begin(struct attempt *attempt, dlock_factory *factory, int64_t wait_ms)
 {
     dlock_stats stats;
@@ -51,19 +65,14 @@ void attempt_begin(struct attempt *attempt, dlock_factory *factory, int64_t wait
                                 .ended_before = stats.acquired + stats.not_acquired};
 }
 
-uint64_t attempt_end(struct attempt *attempt, dlock_factory *factory)
+uint64_t attempt_end(struct attempt *attempt, dlock_factory *factory, const dlock_lock *lock)
 {
-    static uint64_t disconnects;
-    static int64_t disconnected_at;
+    static struct outages outages;
     const int64_t now = now_us();
 
     dlock_stats stats;
     dlock_stats_get(factory, &stats);
-    if (stats.disconnects != disconnects) {
-        disconnects = stats.disconnects;
-        disconnected_at = now;
-    }
-
-    attempt->was_smooth = now - attempt->due_at < LATE_US && now - disconnected_at > OUTAGE_US;
+    attempt->was_smooth = outages_note_call(&outages, now, now - attempt->due_at, stats.disconnects,
+                                            dlock_is_degraded(lock));
     return stats.acquired + stats.not_acquired - attempt->ended_before;
 }

@@ -91,7 +91,7 @@ static bool adopt(void)
     struct attempt attempt;
     attempt_begin(&attempt, me.factory, 0);
     me.has_handle = dlock_adopt(me.factory, lock, me.name, me.owner, &me.options);
-    count_asked(attempt_end(&attempt, me.factory));
+    count_asked(attempt_end(&attempt, me.factory, lock));
     if (!me.has_handle) {
         audit();
         return false;
