@@ -351,6 +351,13 @@ broken 'all holders get one seat' 's/if taken > probe then/if false then/' \
     --seconds 2 --faults none --holders 4 --keys 1 --hold-us 20000
 check 'all holders get one seat: the judge sees it' json seats_twice '[1-9][0-9]*'
 check 'all holders get one seat: so does the witness' json clashes '[1-9][0-9]*'
+broken 'an extend sends the first lease' \
+    's/command.expiry_ms = lock->_lease_ms;/command.expiry_ms = lock->_options.expiry_ms;/' \
+    --seconds 40 --fail-fast --faults none --holders shared --keys 1
+check 'an extend sends the first lease: holders see it' json overlong '[1-9][0-9]*'
+broken 'extends add up' "s/'PEXPIRE', lock_key, expiry)/'PEXPIRE', lock_key, expiry + left)/" \
+    --seconds 40 --fail-fast --faults none
+check 'extends add up: holders see it' json overdrawn '[1-9][0-9]*'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
