@@ -1,6 +1,7 @@
 #!/bin/sh
 # fuzz/ossfuzz.sh builds a target that has neither seeds nor a dictionary, and that build notices
-# each kind of overflow into the next member of a struct. `make fuzz` prefers a user's own hiredis.
+# each kind of overflow into the next member of a struct. `make fuzz` prefers a user's own hiredis,
+# and its reports have source lines.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
@@ -87,6 +88,32 @@ fuzz_mine 'return 0'
 check "make fuzz: the user's headers come first" eval "is $status 0 && ! says 'the wrong header'"
 fuzz_mine '__builtin_trap()'
 check "make fuzz: the user's library comes first, in its latest build" says 'mine: found a bug'
+
+# --- a machine without llvm-symbolizer
+
+cat >"$work/copy/fuzz/mine.c" <<'END'
+static int inlined(const char *data, unsigned long size)
+{
+    return data[size + 1] == 'x' ? data[0] : data[1];
+}
+
+int LLVMFuzzerTestOneInput(const char *data, unsigned long size)
+{
+    return inlined(data, size) == 'y';
+}
+END
+run 120 env MAKEFLAGS= make -C "$work/copy" build/fuzz/mine
+
+# `true` stands for a compiler that knows no symbolizer.
+without_symbolizer() {
+    run 120 env -C "$work/copy" -u ASAN_SYMBOLIZER_PATH CLANG=true "$@"
+}
+names_the_line() { grep -q '#0 .* in inlined .*mine\.c:3' "$out"; }
+without_symbolizer FUZZ_FLAGS=-runs=1 sh fuzz/run.sh build/fuzz mine
+check 'a report names the function and the line' names_the_line
+check 'addr2line replaces llvm-symbolizer' grep -q 'to repeat it: .*/addr2line ' "$out"
+without_symbolizer sh -c "$(sed -n 's/.*to repeat it: //p' "$out")"
+check 'the command that repeats a finding names the line too' names_the_line
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
