@@ -4,12 +4,15 @@
  * The rest of the input is one text, a text on each line, or the dice for cases: see fuzz/dice.h.
  * It may have repetitions: see fuzz_expand. */
 #define DLOCK_STATIC   /* so that the compiler can skip most of the library */
+#define DLOCKI_TOOL    /* for fuzz/small/clients.h */
 #include "fuzz/shared/quarantine.h"
 #include "fuzz/small/clients.h"
 #include "fuzz/small/cluster.h"
 #include "fuzz/small/copy.h"
 #include "fuzz/small/error.h"
+#include "fuzz/small/failover.h"
 #include "fuzz/small/info.h"
+#include "fuzz/small/late.h"
 #include "fuzz/small/message.h"
 #include "fuzz/small/scan.h"
 #include "fuzz/small/scout.h"
@@ -36,6 +39,8 @@ static const struct parser {
     {'c', 0, NULL, cluster_case},     /* cluster  */
     {'s', 0, NULL, sentinel_case},    /* sentinel */
     {'n', 0, NULL, scout_case},       /* new      */
+    {'l', 0, NULL, late_case},        /* late     */
+    {'f', 0, NULL, failover_case},    /* failover */
     {'u', 0, NULL, url_case},         /* url      */
     {'w', 0, NULL, slip_case},        /* wrong    */
 };

@@ -1,8 +1,8 @@
 /* Bytes into verdicts, and commands into bytes. The first byte says which: a kind of command whose
  * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
  * dialogue with a whole factory, as fuzz/wire/dialogue.h describes it. After "#=" or "#-" come the
- * lines of fuzz/wire/pieces.h. After "#%", "#*" and "#@" come the dice of fuzz/wire/scenes.h,
- * fuzz/wire/listing_model.h and fuzz/wire/trust_model.h. The input may have repetitions: see
+ * lines of fuzz/wire/pieces.h. After "#%", "#*", "#@" and "#/" come the dice of scenes.h,
+ * listing_model.h, trust_model.h and late_model.h in fuzz/wire. The input may have repetitions: see
  * fuzz_expand.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
@@ -11,10 +11,12 @@
 #define DLOCK_DEBT_MAX 4   /* so that a few calls fill the table */
 #include "fuzz/wire/dialogue_calls.h"
 #include "fuzz/fuzz.h"
+#include "fuzz/wire/late_model.h"
 #include "fuzz/wire/listing_model.h"
 #include "fuzz/wire/pieces.h"
 #include "fuzz/shared/quarantine.h"
 #include "fuzz/wire/scenes.h"
+#include "fuzz/wire/stalls.h"
 #include "fuzz/wire/trust_model.h"
 
 enum { REPLIES = 64 };   /* of one stream, which are compared */
@@ -524,6 +526,10 @@ static bool is_pieces(const uint8_t *data, size_t size)
 /* Cutting a text at each byte would take most of a run, so few mutations ask for it. */
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned seed)
 {
+    if (seed % 8 == 1 && stalls_fit(data, size, most)) {
+        return stalls_add(data, size, seed);
+    }
+
     size = LLVMFuzzerMutate(data, size, most);
     if (is_pieces(data, size)) {
         data[1] = seed % 32 == 0 ? '=' : '-';
@@ -544,6 +550,8 @@ static void factory_try(struct fuzz_input input)
         dice_repeat(rest, listing_case, 1, MODEL_CASES);
     } else if (sign == '@') {
         dice_repeat(rest, trust_case, 1, MODEL_CASES);
+    } else if (sign == '/') {
+        late_try(rest);
     } else {
         dialogue_try(input);
     }

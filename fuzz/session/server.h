@@ -132,7 +132,7 @@ static inline int server_ask(struct world *world, const struct sent *sent, unsig
                         "*6\r\n:0\r\n:%" PRId64 "\r\n:%" PRId64 "\r\n:%" PRId64
                         "\r\n:%d\r\n:%d\r\n",
                         leases[much & 7], server_us(world), stands ? server_us(world) : 0,
-                        stands ? (int)(how - 4) : 0, (int)(much >> 3 & 1));
+                        stands ? (int)(how - 4 + world->ahead) : 0, (int)(much >> 3 & 1));
     }
     return snprintf(line, size, "*1\r\n:%d\r\n", how == 8 ? 2 : 3);
 }

@@ -32,6 +32,9 @@ static inline void world_act(struct world *world, char step, unsigned how)
     case 'k':
         world->passed = how & 3;
         break;
+    case 'L':
+        world->ahead = how;
+        break;
     case 'g':
         server_tell(world, inbox, how);
         break;
@@ -68,6 +71,7 @@ static inline void world_act(struct world *world, char step, unsigned how)
  *  t how    time passes                              j how    the server's clock jumps
  *  y how    randomness and descriptors are there, or not
  *  u how    answers on all connections               k n      steps skip the n newest connections
+ *  L n      n other clients are ahead in each queue, so that a waiter steps out of a long one
  *  S n      what a real server says: only in fuzz/record.c */
 static void world_step(struct world *world, char step, struct fuzz_input *input)
 {
@@ -77,7 +81,7 @@ static void world_step(struct world *world, char step, struct fuzz_input *input)
         server_flood(world_side(world, false), input);
     } else if (step == 'S' && world_recorder != NULL) {
         world_recorder->says(world, input);
-    } else if (step != 0 && strchr("sogenwtjyuk", step) != NULL) {   /* else the next byte may be */
+    } else if (step != 0 && strchr("sogenwtjyukL", step) != NULL) {   /* else the next byte may be */
         world_act(world, step, fuzz_byte(input));
     }
 }

@@ -17,6 +17,8 @@ enum {
     SPINS = 20000
 };
 
+enum { SLOW_HANDSHAKES = 8, DEAD_PATHS = 16 };   /* bits of the step n */
+
 /* What the server is told of an owner, and what it said to him. */
 struct owner {
     char text[DLOCKI_OWNER_LENGTH + 1];
@@ -79,6 +81,7 @@ struct world {
     unsigned connects;  /* how the next ones go */
     long send_room;     /* -1 = any number of bytes, -2 = sending fails */
     unsigned passed;    /* steps go to the connection that has this many newer ones */
+    unsigned ahead;     /* the number of other clients in each queue */
     bool is_quorum;
     bool no_random;
     bool no_descriptors;
@@ -108,6 +111,11 @@ struct recorder {
 };
 
 static const struct recorder *world_recorder;
+
+static inline bool sent_is_login(const struct sent *sent)
+{
+    return sent->kind == DLOCKI_COMMAND_AUTH || sent->kind == DLOCKI_COMMAND_SELECT;
+}
 
 static inline int64_t session_bound_ms(const struct world *world)
 {

@@ -2,6 +2,7 @@
 #ifndef FUZZ_SMALL_CLIENTS_H
 #define FUZZ_SMALL_CLIENTS_H
 
+#define DLOCKI_TOOL   /* the command reads these lines too */
 #include "fuzz/small/plain.h"
 
 static inline void clients_heading_check(const char *text)
@@ -15,6 +16,10 @@ static inline void clients_heading_check(const char *text)
     if (is_valid) {
         expected_info_check(&want.info, &got.info);
         FUZZ_CHECK(got.now_us == want.now_us && got.has_names == want.has_names);
+
+        dlock_client first = {0};
+        const dlocki_tool_clients shown = dlocki_tool_read_clients(text, &first);
+        FUZZ_CHECK(shown.now_us == want.now_us && shown.has_names == want.has_names);
     }
 }
 
@@ -27,6 +32,10 @@ static inline void clients_line_check(const char *text, bool waits)
     const bool is_valid = want.holder_count + want.waiter_count == 1;
     FUZZ_CHECK(dlocki_client_read(dlocki_part_of(text + 2), waits, &got) == is_valid);
     FUZZ_CHECK(!is_valid || expected_count(waits ? want.waiters : want.holders, &got, 1) == 1);
+
+    const bool is_sharer = is_valid && !waits;
+    FUZZ_CHECK(dlocki_tool_next_sharer(&text, &got) == is_sharer && *text == 0);
+    FUZZ_CHECK(!is_sharer || expected_count(want.holders, &got, 1) == 1);
 }
 
 /* A program's label is shown as it was given, and never marks a job as finished. */

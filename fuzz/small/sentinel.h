@@ -1,4 +1,4 @@
-/* A sentinel's description of the master, its vote, and then an announcement. */
+/* A sentinel's id, its description of the master, its vote, and then an announcement. */
 #ifndef FUZZ_SMALL_SENTINEL_H
 #define FUZZ_SMALL_SENTINEL_H
 
@@ -11,6 +11,24 @@ static inline bool sentinel_hear(dlocki_sentinel *sentinel, const struct draft *
     dlock_error why;
     plain_receive(&sentinel->link.reply, draft, flight.copy, false);
     return dlocki_sentinel_reply(&sentinel->link, &flight, &why);
+}
+
+/* Only a string that is long enough is an id, and only a denial ends the questions for ids. */
+static inline void sentinel_id_check(dlocki_sentinel *sentinel)
+{
+    enum { EXACT, LONGER, DENIED };
+    static const char *const replies[] = {"$16\r\n0123456789abcdef",   "$17\r\n0123456789abcdef0",
+                                          "-NOPERM this user may not", "$15\r\n0123456789abcde",
+                                          "-ERR unknown subcommand",   "+NOPERM 0123456789abcdef"};
+    const int i = dice(sizeof replies / sizeof *replies);
+    struct draft draft = {0};
+    draft_add(&draft, "%s\r\n", replies[i]);
+
+    const dlocki_flight flight = {.kind = DLOCKI_COMMAND_SELF};
+    const char *id = i == EXACT || i == LONGER ? "0123456789abcdef" : "";
+    DRAFT_CHECK(&draft, sentinel_hear(sentinel, &draft, flight));
+    DRAFT_CHECK(&draft, strcmp(sentinel->link.connection.id, id) == 0);
+    DRAFT_CHECK(&draft, sentinel->link.node->sentinels->denies_ids == (i == DENIED));
 }
 
 static inline void sentinel_describe(dlocki_sentinel *sentinel, const char *flags,
@@ -50,7 +68,7 @@ static inline bool sentinel_vote_check(dlocki_sentinel *sentinel)
 {
     char host[DLOCKI_HOST_MAX + 2];
     const size_t length = dice_string(host, DLOCKI_HOST_MAX + (size_t)dice(2), "az09.:");
-    const char *port = DICE_WORD("1", "6379", "6379", "65535", "0", "65536");
+    const char *port = DICE_WORD("1", "6379", "6379", "65535", "0", "65536", "");
     const int64_t number = expected_number(plain_input(port), 65535);
     struct draft draft = {0};
     draft_add(&draft, "*2\r\n");
@@ -59,12 +77,15 @@ static inline bool sentinel_vote_check(dlocki_sentinel *sentinel)
 
     const bool is_valid = length <= DLOCKI_HOST_MAX && number > 0;
     const dlocki_flight flight = {.kind = DLOCKI_COMMAND_SEEK};
-    snprintf(sentinel->master.host, sizeof sentinel->master.host, "an-earlier-vote");
+    const dlocki_place earlier = {.host = "an-earlier-vote", .port = 7};
+    sentinel->master = earlier;
     DRAFT_CHECK(&draft, sentinel_hear(sentinel, &draft, flight) == is_valid);
     DRAFT_CHECK(&draft, (sentinel->state == DLOCKI_SENTINEL_VOTED) == is_valid);
     if (is_valid) {
         DRAFT_CHECK(&draft,
                     strcmp(sentinel->master.host, host) == 0 && sentinel->master.port == number);
+    } else {
+        DRAFT_CHECK(&draft, dlocki_is_place(&sentinel->master, &earlier));
     }
     return is_valid;
 }
@@ -114,6 +135,7 @@ static inline void sentinel_case(void)
     dlocki_sentinel *sentinel = node->sentinels->all;
     node->place = (dlocki_place){.host = "old", .port = 1};
     node->is_found = true;
+    sentinel_id_check(sentinel);
 
     enum { CALM, PLANNED, CRASHED };
     static const char *const flags[] = {"master", "s_down,master,failover_in_progress",

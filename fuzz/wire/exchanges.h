@@ -2,7 +2,7 @@
  * for the command:
  *
  *     a acquire   e extend   r release   i inspect   b break   o once      the scripts
- *     s scan      c clients  h shard     n run_id    x any other script
+ *     s scan      c clients  h shard     n run_id    t step_out  x any other script
  *     L CLIENT LIST          N CLIENT NO-TOUCH       M SENTINEL MYID
  *     u PUBSUB NUMSUB        m SENTINEL MASTER       g SENTINEL GET-MASTER-ADDR-BY-NAME
  *
@@ -11,11 +11,13 @@
 #define FUZZ_EXCHANGES_H
 
 #include "fuzz/fuzz.h"
+#include "fuzz/shared/pairing.h"
 
 enum { EXCHANGES_MAX = 4096, EXCHANGES_TEXT = 32768 };
 
 struct exchange {
     char letter;
+    bool is_login;
     int link;       /* that awaits the reply; -1 = none does              */
     uint64_t key;   /* a checksum of a script's key, without the prefix   */
     const char *reply;
@@ -43,10 +45,12 @@ static FUZZ_PLAIN uint64_t exchange_key(const char *bytes, size_t count)
 static inline char exchange_letter(const struct fuzz_reply *words)
 {
     static const char letters[DLOCKI_SCRIPTS] = {
-        [DLOCKI_SCRIPT_ACQUIRE] = 'a', [DLOCKI_SCRIPT_EXTEND] = 'e',  [DLOCKI_SCRIPT_RELEASE] = 'r',
-        [DLOCKI_SCRIPT_INSPECT] = 'i', [DLOCKI_SCRIPT_BREAK] = 'b',   [DLOCKI_SCRIPT_ONCE] = 'o',
-        [DLOCKI_SCRIPT_SCAN] = 's',    [DLOCKI_SCRIPT_CLIENTS] = 'c', [DLOCKI_SCRIPT_SHARD] = 'h',
-        [DLOCKI_SCRIPT_RUN_ID] = 'n',
+        [DLOCKI_SCRIPT_ACQUIRE] = 'a',  [DLOCKI_SCRIPT_EXTEND] = 'e',
+        [DLOCKI_SCRIPT_RELEASE] = 'r',  [DLOCKI_SCRIPT_INSPECT] = 'i',
+        [DLOCKI_SCRIPT_BREAK] = 'b',    [DLOCKI_SCRIPT_ONCE] = 'o',
+        [DLOCKI_SCRIPT_SCAN] = 's',     [DLOCKI_SCRIPT_CLIENTS] = 'c',
+        [DLOCKI_SCRIPT_SHARD] = 'h',    [DLOCKI_SCRIPT_RUN_ID] = 'n',
+        [DLOCKI_SCRIPT_STEP_OUT] = 't',
     };
 
     FUZZ_CHECK(words->texts[0] != NULL);
@@ -80,7 +84,7 @@ static inline void exchanges_add(struct exchanges *log, int link, const struct f
     }
 
     struct exchange *added = &log->all[log->count++];
-    *added = (struct exchange){.letter = letter, .link = link};
+    *added = (struct exchange){.letter = letter, .is_login = pairing_is_login(words), .link = link};
     if (words->lengths[3] > prefix_length) {
         added->key =
             exchange_key(words->texts[3] + prefix_length, words->lengths[3] - prefix_length);
@@ -114,6 +118,16 @@ static inline bool exchanges_end(struct exchanges *log, int link, const char *re
     oldest->reply = reply;
     oldest->length = length;
     return true;
+}
+
+static FUZZ_PLAIN struct pairing exchanges_owed(const struct exchanges *log, int link)
+{
+    struct pairing owed = {0};
+    for (int i = log->oldest; i < log->count; i++) {
+        owed.replies += log->all[i].link == link;
+        owed.logins += log->all[i].link == link && log->all[i].is_login;
+    }
+    return owed;
 }
 
 /* The current call's last such command that has a reply, or NULL. A `key` of 0 matches any. */

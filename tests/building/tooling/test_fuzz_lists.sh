@@ -1,0 +1,35 @@
+#!/bin/sh
+# Each file that reads a reply or scans text is in one of the fuzzers' lists, so that a new parser
+# is not forgotten. This builds nothing.
+
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/shell/checks.sh
+
+replies='dlocki_reply\>|[>.]reply\>|redisReader|dlocki_link_receive|>receive\>|greeting\.bytes'
+scanners='dlocki_(info_value|number|part_next|strip|seek|classify)|strstr|sscanf|strto[a-z]+|ato[il]'
+sed '/^#/d; s/ .*//' fuzz/parsers.txt fuzz/several_replies.txt fuzz/other_readers.txt \
+    >"$work/listed"
+
+# unlisted FOLDER...
+unlisted() {
+    grep -rlE --include='*.[ch]' "$replies|\<($scanners)\(" "$@" | grep -vxFf "$work/listed"
+}
+
+absent() {
+    while read -r file; do
+        [ -f "$file" ] || echo "$file"
+    done <"$work/listed"
+}
+
+# A failed check shows the files in $out.
+unlisted src cli >"$out"
+check 'each file that parses is in fuzz/parsers.txt or another list' [ ! -s "$out" ]
+absent >"$out"
+check 'each listed file exists' [ ! -s "$out" ]
+
+mkdir "$work/new"
+cp src/net/reuse/resume.h src/net/reuse/redial.h "$work/new"
+check 'new parsers are noticed' is "$(unlisted "$work/new" | grep -c .)" 2
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
