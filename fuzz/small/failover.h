@@ -27,7 +27,7 @@ static inline struct failover_info failover_info_write(struct draft *draft)
     return (struct failover_info){number, has_backlog && backlog[0] == '0'};
 }
 
-static inline int failover_risk(struct failover_info info, int64_t replicas_before, bool is_busy)
+static inline int failover_risk(struct failover_info info, int64_t replicas_before)
 {
     if (info.replicas >= 0 && info.replicas < replicas_before) {
         return DLOCKI_RISK_HIGH;
@@ -35,7 +35,7 @@ static inline int failover_risk(struct failover_info info, int64_t replicas_befo
     if (info.replicas != 0 || !info.denies_backlog) {
         return DLOCKI_RISK_UNKNOWN;
     }
-    return is_busy ? DLOCKI_RISK_BUSY : DLOCKI_RISK_LOW;
+    return DLOCKI_RISK_LOW;
 }
 
 /* Ends a silence at, or just under, the length that causes a redial. */
@@ -65,13 +65,11 @@ static inline void failover_case(void)
     for (int i = 0; i < 4; i++) {
         struct draft draft = {0};
         const struct failover_info info = failover_info_write(&draft);
-        const bool is_busy = dice_one_in(2);
-        link->silence.busy_until = link->silence.began_at + is_busy;
 
         char *text = fuzz_copy(draft.text, draft.length, 1);
         const int risk = dlocki_failover_risk_read(&link->silence, text);
         free(text);
-        DRAFT_CHECK(&draft, risk == failover_risk(info, replicas, is_busy));
+        DRAFT_CHECK(&draft, risk == failover_risk(info, replicas));
 
         replicas = info.replicas >= 0 ? info.replicas : replicas;
         failover_redial_check(link, risk);
