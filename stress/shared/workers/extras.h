@@ -10,8 +10,8 @@
 void extras_draw(dlock_options *options, enum manner manner, int64_t least_lease_ms,
                  uint64_t (*random_below)(uint64_t));
 
-/* Sometimes adds auto_renew to a request that lacks it, whatever its lease and margin. Most of these
- * get a max_hold_ms, which may be shorter or longer than the lease. */
+/* Sometimes adds auto_renew to a request that lacks it, whatever its lease and margin. Most of
+ * these get a max_hold_ms, which may be shorter or longer than the lease. */
 void extras_draw_renewal(dlock_options *options, uint64_t (*random_below)(uint64_t));
 
 /* What a process has seen of outages. Start with zeros. */
@@ -20,7 +20,7 @@ struct outages {
     int64_t seen_at;
 };
 
-/* Notes how a call has ended. Returns true if it was on time, and no sign of an outage is recent. */
+/* Notes how a call has ended. True if it was on time, and no sign of an outage is recent. */
 bool outages_note_call(struct outages *outages, int64_t now, int64_t late_us, uint64_t disconnects,
                        bool is_degraded);
 
