@@ -7,8 +7,8 @@
 # counted is in directory/*.profraw. It is added up by place in the source, because each program has
 # functions of its own out of the header. Macros do not count.
 #
-# It prints a table by file, and lists what was not reached in directory/missed. It demands no
-# share, and fails only if it could count nothing.
+# It prints a table by file, and lists what was not reached in directory/missed. It sets no
+# minimum, and fails only if it could count nothing.
 
 if [ $# -lt 2 ] || [ "$1" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0"

@@ -50,7 +50,7 @@ def compare_classes(old, new):
         is_public = not member.startswith("_")
         is_special_method = member.endswith("__") and inspect.isfunction(was)
 
-        if (is_public or is_special_method) and not hasattr(new, member):
+        if (is_public or is_special_method) and member not in dir(new):
             yield f"{name} is gone"
         elif is_public and inspect.isfunction(was):
             yield from compare_calls(name, was, getattr(new, member))
