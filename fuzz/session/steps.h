@@ -81,7 +81,7 @@ static void world_step(struct world *world, char step, struct fuzz_input *input)
         server_flood(world_side(world, false), input);
     } else if (step == 'S' && world_recorder != NULL) {
         world_recorder->says(world, input);
-    } else if (step != 0 && strchr("sogenwtjyukL", step) != NULL) {   /* else the next byte may be */
+    } else if (step != 0 && strchr("sogenwtjyukL", step) != NULL) {   /* or the next byte may be */
         world_act(world, step, fuzz_byte(input));
     }
 }

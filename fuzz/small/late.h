@@ -1,5 +1,5 @@
-/* The late replies on a resumed socket, in pieces of any size. The socket must be ready exactly when
- * all of them are in, and must be dropped exactly when the stream is wrong. */
+/* The late replies on a resumed socket, in pieces of any size. The socket must be ready exactly
+ * when all of them are in, and must be dropped exactly when the stream is wrong. */
 #ifndef FUZZ_SMALL_LATE_H
 #define FUZZ_SMALL_LATE_H
 

@@ -6,7 +6,8 @@ cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
 
 replies='dlocki_reply\>|[>.]reply\>|redisReader|dlocki_link_receive|>receive\>|greeting\.bytes'
-scanners='dlocki_(info_value|number|part_next|strip|seek|classify)|strstr|sscanf|strto[a-z]+|ato[il]'
+scanners='dlocki_(info_value|number|part_next|strip|seek|classify)'
+scanners="$scanners|strstr|sscanf|strto[a-z]+|ato[il]"
 sed '/^#/d; s/ .*//' fuzz/parsers.txt fuzz/several_replies.txt fuzz/other_readers.txt \
     >"$work/listed"
 
