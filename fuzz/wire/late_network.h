@@ -12,6 +12,7 @@ enum { LATE_PIECES = 128, LATE_LONGEST_MS = 35000 };
 struct late_piece {
     size_t length;
     int64_t due_at;
+    bool is_head;          /* more of its reply or message follows                  */
     struct pairing pays;   /* zero for a message, and for the first half of a reply */
 };
 
@@ -20,6 +21,7 @@ struct late_socket {
     int64_t shaken_at;   /* the end of the handshake; 0 = it has not begun */
     bool is_secure;
     bool is_dead;        /* the other host acknowledges nothing            */
+    bool is_half_read;   /* a reply or a message                           */
     bool has_logged_in;
     int channels;        /* that it has subscribed to                      */
     struct pairing owed;
@@ -72,15 +74,15 @@ static inline int64_t late_arrival(struct late_network *network, const struct mo
 }
 
 static inline void late_piece_add(struct late_network *network, const struct mock_link *link,
-                                  size_t length, struct pairing pays)
+                                  struct late_piece piece)
 {
     struct late_socket *socket = late_socket_of(network, link);
     FUZZ_CHECK(socket->count < LATE_PIECES);
-    socket->pieces[(socket->first + socket->count++) % LATE_PIECES] =
-        (struct late_piece){length, late_arrival(network, link), pays};
+    piece.due_at = late_arrival(network, link);
+    socket->pieces[(socket->first + socket->count++) % LATE_PIECES] = piece;
 
-    socket->owed.replies += pays.replies;
-    socket->owed.logins += pays.logins;
+    socket->owed.replies += piece.pays.replies;
+    socket->owed.logins += piece.pays.logins;
 }
 
 /* Sends what the last mock_reply has written. */
@@ -90,17 +92,23 @@ static inline void late_send(struct late_network *network, const struct mock_lin
     const size_t length = network->mock.world.length;
     const size_t head = dice_one_in(4) ? (size_t)dice(length) : 0;
     if (head > 0) {
-        late_piece_add(network, link, head, (struct pairing){0});
+        late_piece_add(network, link, (struct late_piece){.length = head, .is_head = true});
     }
-    late_piece_add(network, link, length - head, pays);
+    late_piece_add(network, link, (struct late_piece){.length = length - head, .pays = pays});
 }
 
 static FUZZ_PLAIN void late_sockets_check(const struct late_network *network)
 {
     for (int i = 0; i < DIALOGUE_LINKS; i++) {
-        if (network->mock.links[i].is_open) {
-            pairing_check(network->factory, DIALOGUE_FD + i, network->sockets[i].owed);
+        if (!network->mock.links[i].is_open) {
+            continue;
         }
+        pairing_check(network->factory, DIALOGUE_FD + i, network->sockets[i].owed);
+
+        /* A new reader could take the rest of a reply for a whole one. */
+        const dlocki_parked *parked = pairing_parked(network->factory, DIALOGUE_FD + i);
+        const bool may_be_resumed = parked != NULL && !parked->session.is_given_up;
+        FUZZ_CHECK(!may_be_resumed || !network->sockets[i].is_half_read);
     }
 }
 
@@ -163,6 +171,7 @@ static long late_receive(void *context, int fd, void *bytes, size_t room)
         const size_t part = piece->length < room - count ? piece->length : room - count;
         piece->length -= part;
         count += part;
+        socket->is_half_read = piece->is_head || piece->length > 0;
 
         if (piece->length == 0) {
             socket->owed.replies -= piece->pays.replies;
