@@ -169,7 +169,7 @@ static void late_try(struct fuzz_input input)
 {
     static const char *const urls[] = {
         "redis://user:secret@s0/1",
-        "redis://s0?replicas=1",
+        "redis://s0?replicas=2",
         "redis+sentinel://s3/main",
         "redis+sentinel://:secret@s3,s4/main?sentinel_password=x&replicas=1",
         "redis+cluster://s0",

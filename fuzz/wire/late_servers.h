@@ -14,7 +14,7 @@ struct late_servers {
     const char *url;
     int64_t stamp;    /* a fence that is different for each call            */
     bool agrees;      /* in this call, the lock is free or the caller's own */
-    bool confirms;    /* in this call, a replica has the writes             */
+    bool confirms;    /* in this call, enough replicas have the writes      */
     int replicas;     /* that INFO reports                                  */
 };
 
@@ -72,7 +72,7 @@ static inline bool late_call_reply(struct late_servers *servers, struct mock_lin
     } else if (letter == 't') {
         mock_reply(mock, link, ":%d", dice(2) * DLOCKI_LUA_TICKET_REMOVED);
     } else if (letter == 'W') {
-        mock_reply(mock, link, ":%d", servers->confirms);
+        mock_reply(mock, link, ":%d", (int)servers->network.factory->replicas - !servers->confirms);
     } else if (letter == 'i') {
         mock_reply(mock, link, "[:9000|:%" PRId64 "|:0|" LATE_OWNER "|]", stamp);
     } else if (letter == 's') {
