@@ -295,7 +295,14 @@ TEST(an_ask_on_a_new_socket_does_not_wait_for_an_old_inbox)
     proxy_swallows(0);
 
     struct call *call = ask_for(0, &(dlock_options){.wait_ms = 2 * TIMEOUT});
-    assert_succeeds(TIMEOUT + 2 * SETTLE, call);
+    for (int ms = 0; !dlock_is_acquired(&call->lock); ms++) {
+        assert_true(ms < TIMEOUT + 2 * SETTLE);
+        run(1);
+    }
+
+    /* The reply to the undo replaces the inbox too, but the ask has not waited for that. */
+    assert_false(dlocki_is_up(&the_crowd.factories[0]->nodes[1]->inbox));
+    run(SETTLE);
     servers_end();
 }
 
