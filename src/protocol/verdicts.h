@@ -161,13 +161,17 @@ static void dlocki_judge_extended(const dlocki_reply *reply, dlocki_verdict *ver
     }
 }
 
-/* The reply to an extend, a release or a break. */
+/* The reply to an extend, a release, a step-out or a break. */
 static void dlocki_judge_change(int kind, const dlocki_reply *reply, dlocki_verdict *verdict)
 {
     if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
         reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
         verdict->kind = DLOCKI_VERDICT_REFUSED;
         verdict->cause = DLOCKI_CAUSE_NO_LOCK;
+    } else if (kind == DLOCKI_COMMAND_STEP_OUT && reply->type == REDIS_REPLY_INTEGER &&
+               reply->values[0] == DLOCKI_LUA_AWAITS_READERS) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;   /* a flag would count as proof of a write */
+        verdict->awaits_readers = true;
     } else if (reply->type == REDIS_REPLY_INTEGER &&
                dlocki_flags_fit(reply->values[0], kind == DLOCKI_COMMAND_EXTEND)) {
         verdict->kind = DLOCKI_VERDICT_FLAGS;

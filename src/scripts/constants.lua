@@ -26,6 +26,9 @@ HANDED_OVER = 4
 NOT_NOTIFIED = 8
 NOT_A_LOCK = 16
 
+-- A reply of step_out, beside 0 and TICKET_REMOVED.
+AWAITS_READERS = 1
+
 -- Replies of PTTL.
 NO_EXPIRY = -1
 NO_KEY = -2

@@ -350,6 +350,15 @@ TEST(each_command_takes_its_own_reply_only)
     }
 }
 
+/* A replica can give this reply too, and a flag would confirm it as the master. */
+TEST(a_step_out_that_awaits_readers_has_no_flag)
+{
+    dlocki_verdict verdict = judge(":1\r\n", 4, DLOCKI_COMMAND_STEP_OUT, true);
+    assert_int_equal(verdict.kind, DLOCKI_VERDICT_FLAGS);
+    assert_int_equal(verdict.flags, 0);
+    assert_true(verdict.awaits_readers);
+}
+
 /* Their answers are arrays; anything else but an error is babble. */
 TEST(an_inspection_and_a_subscription_take_no_plain_reply)
 {
