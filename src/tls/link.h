@@ -16,7 +16,8 @@ static const char *dlocki_tls_says(long verified, int reason, long minimum, cons
         break;
     case X509_V_ERR_HOSTNAME_MISMATCH:
     case X509_V_ERR_IP_ADDRESS_MISMATCH:
-        return "has a certificate for another host: if that is intended, set tls_server_name";
+        return "has a certificate for another host: if that is intended, set tls_server_name "
+               "(replicas need that name too)";
     case X509_V_ERR_CERT_HAS_EXPIRED:
         return "has a certificate that has expired";
     case X509_V_ERR_CERT_NOT_YET_VALID:

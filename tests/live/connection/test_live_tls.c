@@ -260,6 +260,7 @@ TEST(each_certificate_that_does_not_do_is_told_apart)
         const char *text;
     } cases[] = {
         {&server_other, "has a certificate for another host"},
+        {&server_other, "(replicas need that name too)"},
         {&server_expired, "has a certificate that has expired"},
         {&server_early, "has a certificate that is not valid yet"},
         {&server_strange, "has a certificate of an unknown authority"},
