@@ -31,7 +31,7 @@
 /* ------------------------------------------------------------------ public: linkage and limits */
 
 #define DLOCK_VERSION_MAJOR 0
-#define DLOCK_VERSION_MINOR 10
+#define DLOCK_VERSION_MINOR 11
 #define DLOCK_VERSION_PATCH 0
 #define DLOCK_VERSION \
     (DLOCK_VERSION_MAJOR * 10000 + DLOCK_VERSION_MINOR * 100 + DLOCK_VERSION_PATCH)
