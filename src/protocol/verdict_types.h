@@ -22,7 +22,7 @@ enum dlocki_verdict_kind {
 typedef struct dlocki_verdict {
     int kind;
     bool elsewhere;      /* this server is a replica: resolve the name again               */
-    bool awaits_readers; /* FLAGS: the step-out has left the first writer in the queue     */
+    bool awaits_readers; /* FLAGS: a step-out has kept the first writer after new readers  */
     uint64_t fence;
     int64_t lease_ms;    /* -1 = no expiry; SEEN: -2 = free                                */
     int64_t now_us;      /* the server's clock; 0 = not in the reply                       */
