@@ -90,6 +90,9 @@ static dlocki_debt *dlocki_owe(const dlocki_record *lock, unsigned bound_to)
         debt->release.labelled = lock->_label[0] != 0 && !DLOCKI_ACQUIRES(lock->_phase) &&
                                  (!lock->_is_part || lock->_answer);
         debt->release.crowded = lock->_place > 0;
+        debt->release.stepped_out =
+            lock->_phase == DLOCKI_PHASE_STEP_OUT ||
+            (lock->_phase == DLOCKI_PHASE_ASK && lock->_line == DLOCKI_LINE_LEFT);
         debt->release.expiry_ms = lock->_options.expiry_ms;
         debt->lease_ms = DLOCKI_ACQUIRES(lock->_phase)
                              ? lock->_lease_ms

@@ -45,7 +45,7 @@ static bool dlocki_batch_has_outage(const dlocki_record *lock)
 
 /* May this acquire skip the server? Yes for a single attempt with fail_open, if another call has
  * just found the server silent or is trying it now. Replies that have arrived are read first. */
-static bool dlocki_is_outage(dlock_factory *factory, const dlocki_record *lock)
+static bool dlocki_is_outage(dlock_factory *factory, dlocki_record *lock)
 {
     bool by_key = dlocki_outage_is_by_key(factory);
     int64_t *until = by_key ? factory->layout->outage(lock) : &factory->outage_until;
@@ -64,6 +64,7 @@ static bool dlocki_is_outage(dlock_factory *factory, const dlocki_record *lock)
     dlocki_look(factory);
     if (*until != 0 && factory->now >= *until) {
         *until = dlocki_plus(factory->now, DLOCKI_OUTAGE_MS);
+        lock->_tested_outage = until;
         return false;
     }
     return *until != 0;

@@ -3,7 +3,7 @@
 -- Fails on a replica, if the lock cannot be read, or if the owner did not hold it and the
 -- ticket cannot be removed. A lock that the owner holds is always handed over or deleted.
 local owner, ticket, may_have_seat = ARGV[1], ARGV[2] or '', ARGV[3] == '1'
-local fence_keep = ARGV[4]  -- see trim_fence.lua
+local fence_keep = ARGV[4]  -- see trim_fence.lua; '0': none
 
 local removed = ticket ~= '' and try('ZREM', queue_key, ticket)
 local flags = removed == 1 and TICKET_REMOVED or 0
@@ -22,6 +22,8 @@ else
 
   local function not_held()
     if type(removed) == 'table' then return removed end
+    local has_stepped_out = ARGV[5]  -- then ZREM is proof enough of a master
+    if has_stepped_out then return flags end
     local replica_error = include 'shared/replica_error'
     return replica_error() or flags
   end
@@ -60,7 +62,7 @@ if KEYS[4] and not others_hold then try('DEL', KEYS[4]) end
 local popped = may_have_queue and try('ZPOPMIN', queue_key)
 if not popped or not popped[1] then
   if others_hold then return flags end
-  if fence_keep then
+  if fence_keep and fence_keep ~= '0' then
     local trim_fence = include 'shared/trim_fence'
     trim_fence(fence_keep)
   end

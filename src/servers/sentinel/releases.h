@@ -5,6 +5,7 @@
 #include "protocol/keys.h"
 #include "protocol/verdicts.h"
 #include "factory/debts.h"
+#include "net/link_state.h"
 #include "servers/sentinel/state.h"
 
 /* The random part of an owner, after the factory's id. */
@@ -40,7 +41,11 @@ static void dlocki_sentinels_answered(dlocki_node *node, const dlocki_flight *fl
     dlocki_debt *debt = flight->debt;
     bool is_final =
         verdict->kind == DLOCKI_VERDICT_FLAGS || verdict->kind == DLOCKI_VERDICT_REFUSED;
-    if (is_final && flight->kind == DLOCKI_COMMAND_RELEASE) {
+    /* On a redirected link the step-out is repeated, and its owner may still get the lock. */
+    bool retires = flight->kind == DLOCKI_COMMAND_STEP_OUT &&
+                   verdict->flags == DLOCKI_LUA_TICKET_REMOVED &&
+                   !dlocki_is_redirected(&node->link);
+    if (is_final && (flight->kind == DLOCKI_COMMAND_RELEASE || retires)) {
         sentinels->released[sentinels->release_count++ % DLOCKI_RELEASED_MAX] =
             dlocki_owner_number(debt != NULL ? debt->owner : flight->lock->_owner);
     } else if (verdict->kind == DLOCKI_VERDICT_HELD && sentinels->moved_at != 0 &&

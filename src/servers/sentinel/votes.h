@@ -311,6 +311,24 @@ static bool dlocki_is_sure_news(const dlocki_node *node, const dlocki_candidate 
     return candidate->confirmed > 0 && !dlocki_is_place(candidate->place, &node->place);
 }
 
+/* An unconfirmed epoch cannot speak for a server, but a low one speaks against it. -1 = unknown. */
+static int64_t dlocki_epoch_at_most(const dlocki_candidate *candidate)
+{
+    return candidate->epoch >= 0 ? candidate->epoch : candidate->claimed;
+}
+
+/* Have the voters for `other` missed a failover that we know of, while those for `one` have not?
+ * `one` may be of another set, so it displaces neither our master nor a confirmed candidate. */
+static bool dlocki_outdates(const dlocki_node *node, const dlocki_candidate *one,
+                            const dlocki_candidate *other)
+{
+    int64_t known = node->sentinels->epoch;
+    bool is_old = dlocki_epoch_at_most(other) >= 0 && dlocki_epoch_at_most(other) < known;
+    bool is_hearsay = other->confirmed == 0 && !dlocki_is_place(other->place, &node->place);
+    return is_old && one->claimed >= known &&
+           (is_hearsay || dlocki_is_place(one->place, &node->place));
+}
+
 /* Above 0: `one` is the more likely master. Epochs are proof. Without them, a sentinel that has
  * just announced a failover knows more than those that still name the replaced server. It says
  * nothing against a third server: there may have been another failover since. */
@@ -321,6 +339,9 @@ static int64_t dlocki_candidate_compare(const dlocki_node *node, const dlocki_ca
                     dlocki_testimony(node, other->place, one->place);
     if (one->epoch >= 0 && other->epoch >= 0 && one->epoch != other->epoch) {
         return one->epoch - other->epoch;
+    }
+    if (dlocki_outdates(node, one, other) != dlocki_outdates(node, other, one)) {
+        return dlocki_outdates(node, one, other) ? 1 : -1;
     }
     if (later != 0) {
         return later;
@@ -393,6 +414,7 @@ static int64_t dlocki_votes_close_at(const dlocki_node *node, const dlocki_candi
     bool awaited = false;
     bool backed = false;   /* a connected one of those named our master last time */
     int voters = 0;
+    int64_t epoch = dlocki_epoch_at_most(best);
     const dlocki_sentinel *objector = dlocki_objector_to(node, best);
     if (objector != NULL) {
         return objector->witness_until;   /* it knows more than the voters */
@@ -402,8 +424,7 @@ static int64_t dlocki_votes_close_at(const dlocki_node *node, const dlocki_candi
     }
     DLOCKI_EACH_SENTINEL (sentinel, node) {
         if (dlocki_vote_is_pending(sentinel)) {
-            if (dlocki_is_up(&sentinel->link) && best->epoch >= 0 &&
-                sentinel->epoch > best->epoch) {
+            if (dlocki_is_up(&sentinel->link) && epoch >= 0 && sentinel->epoch > epoch) {
                 return DLOCKI_NEVER;   /* it has told us a higher epoch than the voters */
             }
             awaited = awaited || !dlocki_is_passed_over(sentinel, best);
@@ -420,7 +441,7 @@ static int64_t dlocki_votes_close_at(const dlocki_node *node, const dlocki_candi
     if (!awaited) {
         return 0;
     }
-    if (sentinels->doubted && best->epoch >= 0 && best->epoch < sentinels->epoch) {
+    if (sentinels->doubted && epoch >= 0 && epoch < sentinels->epoch) {
         return DLOCKI_NEVER;   /* we have heard of a later failover than these voters */
     }
     if (2 * (best->witness > 0 ? voters : best->votes) > sentinels->count) {

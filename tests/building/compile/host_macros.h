@@ -40,6 +40,9 @@
 #define DELETE 0x10000L
 #define FAILED(result) ((result) < 0)
 
+/* Games and tools: `defer { ... };` runs at the end of the block. */
+#define defer auto &&at_scope_end = scope_end_tag() + [&]()
+
 /* Leak checkers, and wrappers of system calls. As in those, the expansion is no plain name. */
 #define NOTED(call) ((void)__LINE__, call)
 #define malloc(size) NOTED(malloc(size))

@@ -289,6 +289,74 @@ TEST(fail_open_calls_use_a_master_again_once_it_has_replied)
     servers_end();
 }
 
+#define FAILS_OPEN (&(dlock_options){.fail_open = true})
+
+/* HOME has had an outage, and works again. A ghost holds its key "c". */
+static void outage_has_passed(bool is_doubted)
+{
+    cluster_begin(1);
+    works_again(the_crowd.factories[0], "a");
+    if (is_doubted) {
+        several_kill(HOME);
+    }
+    world_switches(on(HOME))->out_of_memory = true;
+    assert_true(dlock_is_degraded(&crowd_take(&the_crowd, 0, "k", FAILS_OPEN)->lock));
+
+    several_start(HOME);
+    world_switches(on(HOME))->out_of_memory = false;
+    ghost_hold(on(HOME), "c", AGES);
+    run(DLOCKI_OUTAGE_MS);
+}
+
+static void assert_home_is_asked(void)
+{
+    struct call *call = crowd_acquire(&the_crowd, 0, "c", FAILS_OPEN);
+    assert_fails(BOUND, call, DLOCK_BUSY);
+}
+
+/* The call is redirected, or it goes to a guide that is the new master. After that, calls for the
+ * slot no longer count as tests of HOME. */
+TEST(a_moved_slot_does_not_prolong_the_outage_of_its_former_master)
+{
+    for (int i = 0; i < 4; i++) {
+        outage_has_passed(i % 2 == 0);
+        move_slot(i / 2 == 0 ? SEED : TARGET);
+        crowd_release(holder_in(0, FAILS_OPEN));
+        run(SETTLE);
+
+        struct call *second = ask_for(0, FAILS_OPEN);
+        assert_home_is_asked();
+        assert_succeeds(SETTLE, second);
+        assert_false(dlock_is_degraded(&second->lock));
+        servers_end();
+    }
+}
+
+TEST(a_slot_that_has_moved_to_a_silent_master_leaves_its_former_master_alone)
+{
+    outage_has_passed(false);
+    move_slot(TARGET);
+    several_stop(TARGET);
+    ask_for(0, FAILS_OPEN);
+    run(SETTLE);
+
+    assert_home_is_asked();
+    several_continue(TARGET);
+    run(BOUND);
+    servers_end();
+}
+
+TEST(a_refused_key_does_not_prolong_the_outage_of_its_master)
+{
+    outage_has_passed(false);
+    several_answer(HOME, ASK, "-NOPERM no permissions to access one of the keys\r\n");
+    struct call *call = ask_for(0, FAILS_OPEN);
+    assert_fails(SETTLE, call, DLOCK_REFUSED);
+
+    assert_home_is_asked();
+    servers_end();
+}
+
 TEST(a_stuck_slot_is_no_outage_of_its_master)
 {
     static const dlock_options options = {.fail_open = true};

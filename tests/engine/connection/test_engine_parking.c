@@ -477,6 +477,25 @@ TEST(a_dead_path_is_replaced_at_the_first_timeout)
     scene_end();
 }
 
+/* Without TLS, the undo is written to the socket just before it is closed. Here that would put the
+ * owner on the wire in the clear. */
+TEST(a_tls_socket_that_is_not_parked_gets_no_last_undo)
+{
+    dlock_factory *factory = connected();
+    proxy_swallows(0);
+    the_tls.is_dead = true;
+    struct call *call = start(ONCE);
+    int sends = the_world.sends;
+    the_world.down = true;   /* so no other socket is written to */
+
+    assert_fails(TIMEOUT, call, DLOCK_UNREACHABLE);
+    assert_int_equal(factory->parked_count, 0);
+    assert_int_equal(the_world.sends, sends);
+    the_world.down = false;
+    run(BOUND);
+    scene_end();
+}
+
 TEST(a_socket_that_had_worked_is_replaced_after_five_seconds)
 {
     connected();

@@ -266,6 +266,84 @@ TEST(one_remembered_sentinel_keeps_us_from_a_replaced_master)
     }
 }
 
+/* S3 has led a failover that S4 and S5 have missed, and the new master fails before it has served.
+ * The old master is writable, and still has the holder's lock. Each bit of `reconnected` is a
+ * sentinel that is back at a remembered address. */
+static void assert_old_votes_lose(unsigned reconnected, bool leader_is_slow)
+{
+    sentinels_begin(true);
+    struct call *holder = crowd_take(&the_crowd, 0, "held", &(dlock_options){.expiry_ms = AGES});
+    several_stop(PROMOTED);
+    sentinel_announces(S3);
+    model_set(on(MASTER), 0, "held", 4, dlock_owner(&holder->lock), AGES);
+    run(BOUND + LEASE);   /* the announcement no longer counts */
+
+    for (int i = S3; i <= S5; i++) {
+        if ((reconnected >> (i - S3) & 1) != 0) {
+            several_cut(i, ANY_SIDE);
+        }
+    }
+    int connects = server_at(MASTER)->connects;
+    struct call *waiter = ask_for(0, PATIENT);
+    run(PAUSE);
+    server_at(S3)->stopped = leader_is_slow;
+    several_kill(PROMOTED);
+    run(DLOCK_DEFAULT_COMMAND_TIMEOUT_MS / 2);
+    assert_int_equal(server_at(MASTER)->connects, connects);
+
+    several_continue(S3);
+    several_start(PROMOTED);
+    outage_ends();
+    assert_succeeds(2 * BOUND, waiter);
+    assert_int_equal(acquires_at(PROMOTED) > 0, true);
+    pods_end();
+}
+
+TEST(old_votes_wait_for_a_slow_leader_while_lookups_fail)
+{
+    assert_old_votes_lose(6, true);
+}
+
+TEST(old_votes_do_not_outvote_a_leader_at_a_remembered_address)
+{
+    assert_old_votes_lose(1, false);
+    assert_old_votes_lose(7, false);
+}
+
+/* We know of epoch 1. S3 knows of 2, and the other two only of 0. */
+TEST(old_votes_do_not_outvote_a_later_failover)
+{
+    sentinels_begin(false);
+    crowd_take(&the_crowd, 0, "held", RENEWED);
+    several_kill(MASTER);
+    carry_all(-1, MASTER, PROMOTED);
+    sentinel_names(S3, PROMOTED, 2);
+    sentinel_names(S4, FOREIGN, 0);
+    sentinel_names(S5, FOREIGN, 0);
+    reconnects();
+
+    run(LEASE / 2);
+    assert_int_equal(server_at(FOREIGN)->connects, 0);
+    locks_at(PROMOTED);
+    pods_end();
+}
+
+/* Our sentinels are back at epoch 0, and have reconnected too. */
+TEST(a_foreign_sentinel_does_not_outdate_sentinels_that_were_set_up_again)
+{
+    sentinels_begin(false);
+    struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+    goes_to_another_set(S3);
+    sentinel_names(S4, MASTER, 0);
+    sentinel_names(S5, MASTER, 0);
+    reconnects();
+
+    run(2 * LEASE);
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_int_equal(server_at(FOREIGN)->connects, 0);
+    pods_end();
+}
+
 /* The run id of the master is the proof. */
 TEST(a_program_goes_on_if_its_master_is_the_same)
 {
@@ -290,6 +368,27 @@ TEST(a_restarted_master_grants_nothing_until_a_sentinel_is_confirmed)
     outage_ends();
     run(BOUND);
     locks_at(MASTER);
+    pods_end();
+}
+
+TEST(a_planned_failover_holds_back_the_extends_of_an_unconfirmed_connection)
+{
+    sentinels_begin(true);
+    struct call *holder = crowd_take(&the_crowd, 0, "held", &(dlock_options){.expiry_ms = AGES});
+    several_start(MASTER);
+    reconnects();
+    locks_nowhere();
+
+    world_switches(on(S3))->failover_flags = "master,failover_in_progress";
+    world_switches(on(S3))->failover_state = "wait_promotion";
+    model_publish(server_at(S3)->model, "+try-failover", "master led 10.0.0.1 6379");
+    run(SETTLE);
+    holder->told = 0;
+    assert_true(dlock_extend_start(&holder->lock, 0, crowd_done, holder));
+    run(DLOCKI_PLANNED_MS / 2);
+    assert_int_equal(several_seen(MASTER, EXTEND), 0);
+
+    assert_succeeds(DLOCKI_PLANNED_MS, holder);
     pods_end();
 }
 

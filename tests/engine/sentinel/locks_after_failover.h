@@ -71,6 +71,30 @@ TEST(who_waits_for_a_lock_that_he_gave_back_gives_it_back_again)
     }
 }
 
+/* The step-out is the only undo that such a waiter sends. */
+TEST(a_grant_to_a_waiter_that_had_stepped_out_is_released)
+{
+    struct crowd *crowd = begin();
+    struct world *world = crowd->world;
+    ghost_hold(world, "k", 1000000);
+    for (int i = 0; i < 2 * DLOCKI_LONG_LINE; i++) {
+        ghost_line_up(world, "k", i, i + 1);
+    }
+    crowd_finish(crowd, crowd_acquire(crowd, 0, "k", &(dlock_options){.wait_ms = 500}));
+    const char *owner = world_nth(world, DLOCKI_COMMAND_STEP_OUT, 0)->owner;
+
+    announce(world);
+    crowd_run(crowd, 10 * LATENCY);
+    model_set(world, 0, "k", 1, owner, 20000);   /* the new master had the ticket, and served it */
+
+    struct call *call = crowd_acquire(crowd, 0, "k", &waits);
+    crowd_run(crowd, 1000);
+    assert_yes(call->answer, &call->lock);
+    crowd_release(call);
+    crowd_run(crowd, 2 * LATENCY);
+    crowd_close(crowd);
+}
+
 /* The new master has missed an extend. The check after the failover restores a lease that covers
  * the handle's validity, with the margin for clocks that drift. */
 TEST(a_lease_that_a_failover_shortened_is_restored)

@@ -130,6 +130,28 @@ TEST(info_shows_a_replica_that_accepts_writes, LIVE)
     live_end(live);
 }
 
+TEST(an_undo_after_a_step_out_runs_no_info_and_still_fails_on_a_replica, LIVE)
+{
+    static const struct denial undo = {SCRIPT_TEXT(RELEASE), "3 " KEYS OWNER " ticket 1 0 1"};
+    struct live *live = live_of(state);
+    struct server *server = &live->server;
+    redisContext *user = log_in(server, "+info");
+    for (size_t i = 0; i < COUNT(contents); i++) {
+        store(server, contents[i]);
+        server_do(server, "CONFIG RESETSTAT");
+        assert_reply(user, &undo, false);
+
+        redisReply *calls = server_command(server, "INFO commandstats");
+        assert_null(strstr(calls->str, "cmdstat_info"));
+        freeReplyObject(calls);
+
+        server_do(server, "REPLICAOF 127.0.0.1 %d", closed_port());
+        assert_reply(user, &undo, true);
+    }
+    redisFree(user);
+    live_end(live);
+}
+
 /* The append-only file gets all that a replica would get. */
 TEST(a_master_says_not_held_and_writes_nothing, LIVE)
 {

@@ -49,6 +49,7 @@ struct seen {
     bool whole; /* the script's text was in it                                    */
     bool executed;
     bool inbox; /* on a connection that subscribes                                */
+    bool stepped_out; /* a release says so, and then runs no INFO                 */
     int database;
     int result;    /* 1: granted, given back, extended, there                       */
     int flags;     /* that a release or a break answered                            */
