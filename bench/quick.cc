@@ -25,6 +25,7 @@
 #include "listing.h"
 #include "questions.h"
 #include "system_calls.h"
+#include "timeouts.h"
 
 #include <climits>
 #include <cmath>
@@ -74,6 +75,9 @@ enum {
     SERVER_TIME_CONTENDED,
     SHARED_INSTRUCTIONS, /* one figure for each of SHARINGS */
     READERS_SERVED = SHARED_INSTRUCTIONS + SHARINGS,
+    TIMEOUT_SCRIPTS,
+    TIMEOUT_SCRIPTS_READER,
+    TIMEOUT_INFOS,
     LISTING_LOCK_TRIPS,
     LISTING_SEAT_TRIPS,
     LISTING_KEY_COMMANDS,
@@ -113,6 +117,9 @@ figure figures[FIGURES] = {
     {"server_instructions_seat", 2, NAN, "", "", ""},
     {"server_instructions_gap", 2, NAN, "", "", ""},
     {"readers_served", 0, NAN, "", "", ""},
+    {"timeout_scripts", 2, NAN, "", "", ""},
+    {"timeout_scripts_reader", 2, NAN, "", "", ""},
+    {"timeout_infos", 0, NAN, "", "", ""},
     {"listing_lock_trips", 0, NAN, "", "", ""},
     {"listing_seat_trips", 0, NAN, "", "", ""},
     {"listing_key_commands", 2, NAN, "", "", ""},
@@ -717,6 +724,16 @@ bool measure_server(const bench::server &server)
     return true;
 }
 
+bool count_timeouts(const bench::server &server)
+{
+    double exclusive = NAN, reader = NAN, infos = NAN;
+    bool good = bench::count_timeouts(server, &exclusive, &reader, &infos);
+    note(TIMEOUT_SCRIPTS, exclusive);
+    note(TIMEOUT_SCRIPTS_READER, reader);
+    note(TIMEOUT_INFOS, infos);
+    return good;
+}
+
 /* Pins this process and a new server to one processor, so that a pair takes the sum of their work
  * and does not depend on where the scheduler puts them. The ratios depend on what a system call
  * costs on this machine, so only the instructions have limits. */
@@ -793,7 +810,7 @@ bool measure_all()
     }
     return all.warm_up() && count_allocations(all.factory(), server.url().c_str()) &&
            measure_on_new_servers(measure_server) && measure_on_new_servers(count_client) &&
-           measure_on_new_servers(count_server) &&
+           measure_on_new_servers(count_server) && measure_on_new_servers(count_timeouts) &&
            count_readers_served(server.url().c_str(), &figures[READERS_SERVED].now) &&
            bench::count_listing(&figures[LISTING_LOCK_TRIPS].now, &figures[LISTING_SEAT_TRIPS].now,
                                 &figures[LISTING_KEY_COMMANDS].now) &&
