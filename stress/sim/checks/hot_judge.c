@@ -18,6 +18,12 @@ enum {
     USED_PERCENT = 50    /* about 95 are usual, and 25 without the step-out         */
 };
 
+/* A stall can outlast the waits of a whole line, whose grants are then wasted. */
+static bool counts_grants(const struct world *world)
+{
+    return world->now >= stall_is_over_at(world);
+}
+
 /* An idle inbox may still lead to a former master, long after that fault. The server takes such a
  * waiter for dead, and drops its ticket. The waiter then returns with a new owner. */
 static bool stays_in_line(const struct hand *hand)
@@ -51,6 +57,13 @@ static void note_arrival(struct world *world, const struct order *order)
 
 void judge_hot_command(struct world *world, const struct order *order, const struct scene *scene)
 {
+    if (order->key != HOT_KEY) {
+        return;
+    }
+    if (world->hot.is_calm) {
+        judge_timeout_command(world, order, scene);
+    }
+
     note_arrival(world, order);
     world->counts->hot.step_outs += scene->steps_out;
 
@@ -60,7 +73,7 @@ void judge_hot_command(struct world *world, const struct order *order, const str
             continue;
         }
 
-        world->hot.grants++;
+        world->hot.grants += counts_grants(world);
         if (holder->hand != NULL && all_is_well(holder->hand)) {
             judge_turn(world, holder->hand, scene);
         }
@@ -69,7 +82,12 @@ void judge_hot_command(struct world *world, const struct order *order, const str
 
 void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer)
 {
-    world->hot.used += answer;
+    bool has_lock = answer && !dlock_is_degraded(hand->lock);
+    world->hot.used += has_lock && hand->key == HOT_KEY && counts_grants(world);
+    world->counts->hot.free_grants += has_lock && hand->key != HOT_KEY;
+    if (world->hot.is_calm) {
+        judge_timeout_result(world, hand, answer);
+    }
 
     int64_t wait_us = hand->options.wait_ms * MS;
     int64_t drift_us = hand->client->drift_ppm != 0 ? wait_us / 200 : 0;
@@ -83,10 +101,12 @@ void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer
 void judge_hot_end(struct world *world)
 {
     const struct hot *hot = &world->hot;
+    world->counts->hot.far_lives += hot->distance_us > 0;
     if (!hot->is_calm) {
         return;
     }
 
+    judge_timeout_cost(world);
     world->counts->hot.calm_lives++;
     world->counts->hot.grants += (uint64_t)hot->grants;
     world->counts->hot.used += (uint64_t)hot->used;

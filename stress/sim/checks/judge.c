@@ -91,6 +91,10 @@ void judge_strike(struct world *world, struct server *server)
 void judge_giver_up(struct world *world, const struct socket *socket)
 {
     struct client *client = &world->clients[socket->client];
+    if (world->hot.is_calm) {
+        judge_timeout_close(world, socket);
+        return;
+    }
     if (socket->route.role == ROLE_MESSAGES && socket->host == world->fleet.master &&
         socket->has_old_id && client->may_change_id) {
         client->may_change_id = false;
@@ -293,6 +297,12 @@ bool is_told_late(const struct hand *hand)
     return hand->began_at < hand->client->blocked_at;
 }
 
+/* Until when has a sentinel's vote or a short stall held the client up? */
+static int64_t held_up_until(const struct client *client)
+{
+    return most(client->awaits_until, stall_is_over_at(client->world));
+}
+
 /* One server has granted the lock. */
 static void judge_single_grant(struct world *world, struct hand *hand)
 {
@@ -316,9 +326,10 @@ static void judge_single_grant(struct world *world, struct hand *hand)
         place->fence = fence;
     }
     /* No grant is accepted while a new connection to a sentinel awaits its vote. */
+    int64_t since = most(granted_at(hand, place), held_up_until(hand->client));
+    int64_t knows_us = KNOWS_AFTER_US + far_trips_us(world, 4);
     if (granted_at(hand, place) >= world->strict_at && !hand->client->hurries &&
-        world->now - most(granted_at(hand, place), hand->client->awaits_until) >
-            (hand->client->replicas > 0 ? 3 * KNOWS_AFTER_US : KNOWS_AFTER_US)) {
+        world->now - since > (hand->client->replicas > 0 ? 3 * knows_us : knows_us)) {
         find(world, "client %d.%d knew only after %lld ms that lock%d was its own",
              hand->client->number, hand->number,
              (long long)((world->now - granted_at(hand, place)) / MS), hand->key);
@@ -364,7 +375,7 @@ int64_t longest_trip_us(const struct world *world)
     for (int i = 0; i < world->server_count; i++) {
         latency_us = most(latency_us, world->servers[i].latency_us);
     }
-    return 4 * latency_us;
+    return 2 * world->hot.distance_us + 4 * latency_us;
 }
 
 /* Under any fault, an acquire neither gives up before wait_ms nor ends after it. Releasing several
@@ -475,7 +486,7 @@ void judge_patience(struct world *world)
             if (world->now <= world->strict_at) {
                 continue;
             }
-            if (is_waiting(hand) && world->now > most(hand->asks_by, client->awaits_until) &&
+            if (is_waiting(hand) && world->now > most(hand->asks_by, held_up_until(client)) &&
                 !client->hurries && hand->asks_by > world->strict_at + SECOND) {
                 find(world, "client %d.%d should have asked again at %lld ms", i, j,
                      (long long)(hand->asks_by / MS));

@@ -310,6 +310,7 @@ static void hand_draw(struct hand *hand)
     struct world *world = hand->client->world;
     if (world->hot.stands) {
         hand->options = hot_options(hand);
+        stalls_aim(hand);
         return;
     }
 
@@ -332,7 +333,7 @@ static void hand_ask(struct hand *hand)
         hand->server = (int)pick(world, world->factory_count);
         factory = hand_factory(hand);
     } while (factory == NULL);
-    hand->key = (int)pick(world, world->lock_count);
+    hand->key = world->hot.stands ? hot_key(hand) : (int)pick(world, world->lock_count);
     key = lock_name(hand->key);
     hand_draw(hand);
     if (client->blocks && client->hand_count > 1 && one_in(world, 2)) {
@@ -366,8 +367,8 @@ static void hand_leave(struct hand *hand)
 {
     struct world *world = hand->client->world;
     const struct client *client = hand->client;
-    /* A forgotten lock would block a hot key for most of its short life. */
-    bool may_forget = !world->hot.stands && one_in(world, world->permits != 0 ? 6 : 16);
+    bool may_forget =
+        world->hot.stands ? hot_forgets(hand) : one_in(world, world->permits != 0 ? 6 : 16);
     if (may_forget && handle_drop(hand)) {
         hand->doing = IDLE;
         hand_rest(hand, 0, 2 * hand->options.expiry_ms * MS);
@@ -379,7 +380,7 @@ static void hand_leave(struct hand *hand)
          may_forget ? "forget" : "release");
     if (may_forget) {
         judge_forgotten(hand);
-        if (world->permits != 0 && world->quorum.need == 0) {
+        if (world->permits != 0 && world->quorum.need == 0 && !world->hot.stands) {
             adoption_offer(hand);
         }
         dlock_forget(hand->lock);

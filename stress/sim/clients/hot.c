@@ -5,7 +5,8 @@
 #include "stress/sim/world/world.h"
 
 enum {
-    RETRIES = 2,
+    RETRIES_MAX = 3,
+    TRIP_MAX_US = 400000,
     CALM_WAITS = 6,   /* a calm life lasts this number of waits */
     FAULTY_WAITS = 4
 };
@@ -16,9 +17,15 @@ static void load_draw(struct world *world)
     struct hot *hot = &world->hot;
     hot->counts = one_in(world, 4);
     hot->has_labels = one_in(world, 4);
-    hot->latency_us = between(world, 2 * MS, 3 * MS);
+    hot->leaves_seats = world->permits > 1 && one_in(world, 2);
 
-    int64_t trip_us = 3 * hot->latency_us;
+    hot->latency_us = between(world, 2 * MS, 3 * MS);
+    if (one_in(world, 3)) {
+        hot->latency_us = between(world, 2 * MS, 10 * MS);
+        hot->distance_us = pick(world, TRIP_MAX_US / 2 - 2 * hot->latency_us);
+    }
+
+    int64_t trip_us = 2 * hot->distance_us + 3 * hot->latency_us;
     bool waits_long = one_in(world, 4);
     hot->wait_ms =
         waits_long ? STOOD_MS + between(world, 100, 1000) : between(world, 14, 24) * trip_us / MS;
@@ -32,8 +39,10 @@ int hot_begin(struct world *world)
     load_draw(world);
 
     int64_t wait_us = world->hot.wait_ms * MS;
-    bool has_long_leases = world->hot.wait_ms > STOOD_MS || one_in(world, 4);
+    bool has_long_leases =
+        world->hot.wait_ms > STOOD_MS || world->hot.distance_us > 0 || one_in(world, 4);
     int scale_ms = has_long_leases ? 3 * BRIEF_MS : 500;
+    world->hot.lease_ms = scale_ms;
 
     world->calm_at = most(1500 * MS, FAULTY_WAITS * wait_us);
     world->strict_at = world->calm_at + 5 * SECOND + LONGEST * scale_ms * MS;
@@ -58,6 +67,7 @@ void hot_calm_draw(struct world *world)
         world->strict_at = 0;
         world->calm_at = CALM_WAITS * world->hot.wait_ms * MS;
         world->ends_at = world->calm_at;
+        stalls_begin(world);
     }
 }
 
@@ -72,11 +82,25 @@ static void patience_draw(struct world *world, dlock_options *options)
     if (one_in(world, 40)) {
         options->wait_ms = DLOCK_FOREVER;
     } else if (counts) {
-        options->retry_count = RETRIES;
-        options->retry_delay_ms = (int32_t)(wait_ms / RETRIES);
+        options->retry_count = (int32_t)between(world, 1, RETRIES_MAX);
+        options->retry_delay_ms = (int32_t)(wait_ms / options->retry_count);
+        options->wait_ms = is_unusual ? between(world, wait_ms, 2 * wait_ms) : 0;
     } else {
         options->wait_ms = wait_ms;
+        options->retry_delay_ms = is_unusual ? (int32_t)between(world, wait_ms / 4, wait_ms) : 0;
     }
+}
+
+int64_t far_trips_us(const struct world *world, int trips)
+{
+    const struct hot *hot = &world->hot;
+    return hot->distance_us > 0 ? trips * (2 * hot->distance_us + 8 * hot->latency_us) : 0;
+}
+
+int hot_key(const struct hand *hand)
+{
+    bool has_own = hand->number == HANDS - 1 && hand->client->number < LOCKS;
+    return has_own ? hand->client->number : HOT_KEY;
 }
 
 dlock_options hot_options(struct hand *hand)
@@ -89,7 +113,15 @@ dlock_options hot_options(struct hand *hand)
     options.holders = shares ? world->permits : 0;
     options.label = world->hot.has_labels || one_in(world, 32) ? "label" : NULL;
     options.no_fence = one_in(world, 8);
+    options.fail_open = one_in(world, 4);
     return options;
+}
+
+/* Any other forgotten lock would block the key for most of its short life. */
+bool hot_forgets(const struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    return world->hot.leaves_seats && hand->key == HOT_KEY && hand->limit > 1 && one_in(world, 16);
 }
 
 /* The load pauses while the last faults wear off, because those seconds would cost the most. */

@@ -82,6 +82,7 @@ struct order {
     int key;                                      /* which lock; -1 = none                     */
     char owner[OWNER_LENGTH + 1];                 /* who says so; "" = nobody                  */
     bool has_ticket;
+    bool skips_info;                              /* a release after a step-out                */
     bool expires;                                 /* a release by an extend to 0 ms            */
     double score;                                 /* of an ask's ticket; 0 = a new place       */
     int limit;                                    /* of an ask                                 */

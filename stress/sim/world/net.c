@@ -37,10 +37,16 @@ static size_t pipe_put(struct pipe *pipe, const void *bytes, size_t count, int64
 
 /* ---------------------------------------------------------------------------------- connections */
 
-static int64_t travel_us(struct world *world, const struct socket *socket)
+static int64_t jitter_us(struct world *world, const struct socket *socket)
 {
     const struct server *server = &world->servers[socket->server];
     return server->latency_us + pick(world, server->latency_us + 1);
+}
+
+static int64_t travel_us(struct world *world, const struct socket *socket)
+{
+    int64_t distance_us = socket->server < SENTINEL ? world->hot.distance_us : 0;
+    return distance_us + jitter_us(world, socket);
 }
 
 /* Sends bytes into one direction; a part may come later than the rest, or never. */
@@ -65,7 +71,7 @@ static size_t net_put(struct world *world, struct socket *socket, struct pipe *p
     }
     if (first > 0) {
         taken = pipe_put(pipe, bytes, first, due);
-        due += travel_us(world, socket);
+        due += jitter_us(world, socket);
     }
     if (first == 0 || taken == first) {
         taken = first + pipe_put(pipe, (const char *)bytes + first, count - first, due);

@@ -267,6 +267,7 @@ static struct turn next_turn(struct world *world)
                         NULL, NULL, NULL};
     turn_offer(&turn, maintenance_next(world), NULL, NULL, NULL);
     turn_offer(&turn, service_next(world), NULL, NULL, NULL);
+    turn_offer(&turn, stalls_next(world), NULL, NULL, NULL);
     int64_t next[MACHINES];
     servers_next(world, next);
     for (int i = 0; i < world->machine_count; i++) {
@@ -311,6 +312,8 @@ static void take_turn(struct world *world, const struct turn *turn)
         nemesis_strike(world);
     } else if (maintenance_next(world) <= world->now) {
         maintenance_run(world);
+    } else if (stalls_next(world) <= world->now) {
+        stalls_run(world);
     } else if (world->cluster.stands) {
         cluster_run(world);
     } else if (world->service.stands) {
