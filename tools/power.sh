@@ -99,7 +99,8 @@ build() {
 }
 
 # run FILE BUG FLAG...: writes "caught", "alarm", "good" or "trouble" to FILE.result. A bug is
-# caught if exclusion, a fence or a lease was broken. A crash or an unfair queue is only an alarm.
+# caught if exclusion, a fence, a lease or a call's rule was broken. A crash or an unfair queue is
+# only an alarm.
 # The run lasts $seconds, unless a bug makes it hang.
 run() {
     file=$1
@@ -114,7 +115,7 @@ run() {
     1) result=alarm ;;
     *) result=trouble ;;
     esac
-    if grep -qE 'name="(holders|fences|no protected|a lock) [^>]*><failure' "$file.xml"; then
+    if grep -qE 'name="(holders|fences|no protected|a lock|cancels,) [^>]*><failure' "$file.xml"; then
         result=caught
     fi
     echo $result >"$file.result"

@@ -209,6 +209,9 @@ int say_verdict(void)
         .resumed_sockets = run.history.resumed_sockets,
         .stall_state = run.history.stall_state,
     };
+    for (int i = 0; i < CALL_KINDS; i++) {
+        history.calls[i] = atomic_load(&run.work.witness->calls[i]);
+    }
     if (!reach_verdict(&history, &verdict)) {
         return abandon(COULD_NOT_RUN);
     }

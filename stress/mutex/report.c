@@ -18,6 +18,7 @@ static const struct rule {
     {"a lock lasts for its lease", FINDING_GONE, FINDING_EXPIRED},
     {"waiters are served in time, and in order except on a quorum", FINDING_OVERTAKEN,
      FINDING_STARVED},
+    {"cancels, retries and callbacks keep their rules", FINDING_LEFTOVER, FINDING_SILENT_LOSS},
     {"processes end cleanly", FINDING_CRASHED, FINDING_LITTERED},
 };
 

@@ -8,6 +8,7 @@
 #include "stress/shared/program/program.h"
 #include "stress/shared/program/summary.h"
 #include "stress/shared/servers/link.h"
+#include "stress/shared/workers/companions.h"
 #include "stress/shared/workers/counter.h"
 #include "stress/shared/workers/sweep.h"
 #include "tests/harness/servers/servers.h"
@@ -363,7 +364,7 @@ static void remove_keys(const char *url)
     dlock_config config = {.command_timeout_ms = REMOVE_MS, .prefix = ""};
     dlock_factory *factory = dlock_open(url, &config, &error);
     bool good = factory != NULL;
-    for (int key = -1; key <= run.work.keys; key++) {   /* with the partner keys */
+    for (int key = -1; key <= companions_key(&run.work); key++) {   /* with the partner keys */
         char name[WORKER_KEY_MAX];
         char whole[LINK_KEY_MAX];
         worker_key(&run.work, key, name);

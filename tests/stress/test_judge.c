@@ -3,6 +3,7 @@
  * through every order.
  *
  * DLOCK_SEED=n begins with another seed. */
+#include "tests/stress/judge/calls.h"
 #include "tests/stress/judge/chance.h"
 #include "tests/stress/judge/charges.h"
 #include "tests/stress/judge/common.h"

@@ -175,6 +175,11 @@ void settle_holds(struct court *court);
 void hear_charge(struct court *court, const struct charge *charge);
 void hear_degraded(struct court *court, const struct charge *charge);
 
+/* --- calls.c */
+
+void hear_breach(struct court *court, int process, const struct note *note);
+void judge_calls(struct court *court);
+
 /* --- exclusion.c */
 
 int compare_holds(const void *left, const void *right);

@@ -94,7 +94,8 @@ const struct fault_note *loss_of(const struct court *court, int key, int64_t fro
     for (size_t i = 0; i < count; i++) {
         const struct fault_note *note = court->losses[i];
         if (note->from <= to && fault_end(court->history, note) >= from &&
-            (note->spared >> key & 1) == 0 && (first == NULL || note->from < first->from)) {
+            (key < 0 || (note->spared >> key & 1) == 0) &&
+            (first == NULL || note->from < first->from)) {
             first = note;
         }
     }

@@ -36,6 +36,8 @@ enum note_kind {
     NOTE_STALE_EXTEND,  /* a server has run an extend for less than the holder relies on       */
     NOTE_SHORTENED,     /* still inside, but from now on it relies only on `until`             */
     NOTE_GARBLED,       /* dlock has closed a connection because of an invalid reply           */
+    NOTE_BREACH,        /* between holds: see breaches.h. code: enum finding_kind; `until`: only
+                           a later fault can explain it                                        */
     NOTE_DIED       /* the process ended, or was killed, then; noted by the parent; code: the
                        signal, 0 = none                                                        */
 };
@@ -54,8 +56,38 @@ enum manner {
     MANNER_RENEW,   /* stands in line, and auto_renew          */
     MANNER_ONCE,    /* makes one attempt                       */
     MANNER_BATCH,   /* dlock_acquire_all, with a partner key   */
+    MANNER_RETRY,   /* retry_count, with or without the queue  */
     MANNER_COUNT
 };
+
+/* What the workers count. CALL_ name, name in the JSON, and what it is. */
+#define CALLS(X) \
+    X(RETRY, "with_retries", "acquires with retry_count") \
+    X(EXHAUSTED, "out_of_retries", "of these used up their retries") \
+    X(MISCOUNTED, "odd_retries", "of those had too short pauses, or other attempts") \
+    X(CANCEL, "cancelled", "tokens cancelled before a call, or at a random time") \
+    X(CANCEL_AT_GRANT, "cancelled_at_grant", "tokens cancelled as a grant could arrive") \
+    X(CLEANED, "checked_for_leftovers", \
+      "failed acquires and releases without a callback were audited") \
+    X(STARTED_ACQUIRE, "started_acquires", "non-blocking acquires") \
+    X(LOOP_WAIT, "loop_waits", "of these could wait in an event loop") \
+    X(LOOP_TIMEOUT, "loop_timeouts", "of those timed out") \
+    X(LOOP_LATE, "late_loop_timeouts", "of those ended over 50 ms late") \
+    X(TIMEOUT, "timeouts", "blocking acquires timed out") \
+    X(LATE, "late_timeouts", "of these ended over 50 ms late") \
+    X(STARTED_RELEASE, "started_releases", "non-blocking releases") \
+    X(LOOP_RENEWAL, "loop_renewals", "renewals seen in an event loop") \
+    X(LOOP_EXPIRY, "loop_expiries", "locks that ended although an event loop renewed them") \
+    X(WATCHED, "with_on_lost", "acquires with on_lost") \
+    X(ON_LOST, "on_lost", "calls of on_lost") \
+    X(THREAD, "thread_acquires", "acquires by further threads on a factory")
+
+#define CALL(name, text, means) CALL_##name,
+enum call_kind { CALLS(CALL) CALL_KINDS };
+#undef CALL
+
+/* A call that ends this long after its limit or its cancel was not merely kept from running. */
+enum { OVERDUE_US = 3000000 };
 
 struct note {
     int64_t at;       /* microseconds; WROTE, FENCED, GUARDED: before the write */
@@ -196,6 +228,7 @@ struct place {
     _Atomic int32_t key;      /* WAITING, HOLDING                                           */
     _Atomic int64_t since;    /* when it came there                                         */
     _Atomic int64_t exposed;  /* since when it is queued, or about to write; 0 = it is not  */
+    _Atomic bool awaits_release;   /* WAITING: a signal cancels its acquire: see cancels.h  */
     _Atomic int64_t struck;   /* when the nemesis killed it; 0 = it did not: a death is a crash */
 };
 
@@ -267,6 +300,7 @@ struct history {
     uint64_t lost_acquires;             /* replies that the proxy has dropped or cut */
     uint64_t lost_releases;
     uint64_t resumed_sockets;           /* used again after a delay beyond the timeout */
+    uint64_t calls[CALL_KINDS];
     const char *stall_state;            /* of the servers, in the longest stall; NULL = unknown */
 };
 

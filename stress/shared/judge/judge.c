@@ -129,6 +129,20 @@ static void hear(struct court *court, const struct charge *charge)
     }
 }
 
+/* They belong to no hold. */
+static void hear_breaches(struct court *court)
+{
+    for (int process = 0; process < court->history->processes; process++) {
+        const struct tape *tape = &court->history->tapes[process];
+        uint32_t count = atomic_load_explicit(&tape->count, memory_order_acquire);
+        for (uint32_t i = 0; i < count; i++) {
+            if (tape->notes[i].kind == NOTE_BREACH) {
+                hear_breach(court, process, &tape->notes[i]);
+            }
+        }
+    }
+}
+
 bool judge(const struct history *history, struct verdict *verdict)
 {
     struct court court = {.history = history, .verdict = verdict};
@@ -137,6 +151,8 @@ bool judge(const struct history *history, struct verdict *verdict)
         for (size_t i = 0; i < court.charge_count; i++) {
             hear(&court, &court.charges[i]);
         }
+        hear_breaches(&court);
+        judge_calls(&court);
         measure_stall(&court);
         judge_keys(&court);
         judge_ledgers(&court);

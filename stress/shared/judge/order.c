@@ -17,7 +17,7 @@ int64_t judge_settle_us(const struct history *history)
 bool in_line(const struct hold *hold)
 {
     return hold->manner != MANNER_POLL && hold->manner != MANNER_ONCE &&
-           hold->manner != MANNER_BATCH;
+           hold->manner != MANNER_BATCH && hold->manner != MANNER_RETRY;
 }
 
 /* Who had its place before another asked is served before it. Not judged: who was struck by a fault

@@ -177,6 +177,9 @@ static bool reader_note(struct reader *reader, const struct note *note)
         (note->kind == NOTE_CLASH && (note->other < 0 || note->other >= history->processes))) {
         return false;
     }
+    if (note->kind == NOTE_BREACH) {   /* see hear_breaches */
+        return note->code < FINDING_COUNT;
+    }
     if (note->kind == NOTE_ASKED) {
         reader_ask(reader, note);
         return true;

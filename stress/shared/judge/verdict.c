@@ -239,6 +239,20 @@ static void print_locks(FILE *out, const struct verdict *verdict)
     print_spread(out, "  hand-off time     ", &verdict->gaps);
 }
 
+static void print_calls(FILE *out, const struct verdict *verdict)
+{
+#define CALL_MEANS(name, text, means) means,
+    static const char *const means[] = {CALLS(CALL_MEANS)};
+#undef CALL_MEANS
+    const char *title = "calls";
+    for (int i = 0; i < CALL_KINDS; i++) {
+        if (verdict->calls[i] > 0) {
+            print_title(out, &title);
+            (void)fprintf(out, "%8" PRIu64 "  %s\n", verdict->calls[i], means[i]);
+        }
+    }
+}
+
 static void print_guarded(FILE *out, const struct verdict *verdict)
 {
     if (verdict->guarded.writes + verdict->guarded.late + verdict->guarded.failed > 0) {
@@ -581,5 +595,6 @@ void verdict_print(FILE *out, const struct verdict *verdict)
     } else {
         print_codes(out, "\nnot acquired: ", verdict->refused);
     }
+    print_calls(out, verdict);
     print_updates(out, verdict);
 }

@@ -34,6 +34,14 @@
     X(EXPIRED, "expired", "a renewed lock expired during planned maintenance", true) \
     X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
     X(STARVED, "starved", "a waiter was not served in time", true) \
+    X(LEFTOVER, "leftovers", "a failed acquire or a release left a lock or a ticket", true) \
+    X(CANCEL, "wrong_cancels", "a call ignored its token, or was wrongly cancelled", true) \
+    X(OVERDUE, "overdue", "a call went on long after its limit or its cancel", true) \
+    X(RETRIES, "wrong_retries", "retries had the wrong number or too short pauses", true) \
+    X(UNRENEWED, "unrenewed", "no event loop renewed a lock", true) \
+    X(CALLBACK, "wrong_callbacks", "a callback ran twice, too late, or not at all", true) \
+    X(FALSE_LOSS, "false_losses", "on_lost ran for a lock that was not lost", true) \
+    X(SILENT_LOSS, "silent_losses", "on_lost did not run for a lost lock", true) \
     X(CRASHED, "crashed", "a process crashed", true) \
     X(GARBLED, "garbled", "dlock rejected a private server's reply as invalid", true) \
     X(STUCK, "stuck", "a process did not stop when asked", true) \
@@ -163,6 +171,7 @@ struct verdict {
     uint64_t faults[FAULT_KINDS];
     uint64_t failovers[PLAN_COUNT];
     uint64_t exercised[SITUATION_COUNT];
+    uint64_t calls[CALL_KINDS];
 
     int change_count;
     struct judged_change changes[CHANGES_MAX];

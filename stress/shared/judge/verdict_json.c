@@ -21,6 +21,12 @@ static const char *const situation_texts[] = {
 #undef SITUATION_TEXT
 };
 
+static const char *const call_texts[] = {
+#define CALL_TEXT(name, text, means) text,
+    CALLS(CALL_TEXT)
+#undef CALL_TEXT
+};
+
 static void json_number(FILE *out, const char *name, uint64_t number)
 {
     fprintf(out, "\"%s\": %" PRIu64 ", ", name, number);
@@ -165,6 +171,7 @@ void verdict_json(FILE *out, const struct verdict *verdict)
     json_counts(out, "faults", fault_texts, verdict->faults, FAULT_COUNT);
     json_counts(out, "failovers", plan_texts, verdict->failovers, PLAN_COUNT);
     json_counts(out, "exercised", situation_texts, verdict->exercised, SITUATION_COUNT);
+    json_counts(out, "calls", call_texts, verdict->calls, CALL_KINDS);
     json_missed(out, verdict);
     json_ledger(out, "unfenced", verdict->writes, verdict->lost_unfenced, verdict->holds,
                 verdict->unnoted);

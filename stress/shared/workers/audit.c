@@ -27,6 +27,19 @@ static const char shared_script[] =
     "local key_left = redis.call('PTTL', KEYS[1]) "
     "return math.max(0, key_left == -1 and left or math.min(left, key_left))";
 
+/* Replies with 1 if an owner that begins with ARGV[1] holds the lock, shares it, or is queued. The
+ * list of sharers counts only while the lock is shared, and may have some whose leases are over. */
+static const char remains_script[] =
+    "local function is_ours(text) return string.sub(text, 1, #ARGV[1]) == ARGV[1] end "
+    "local holder, now = redis.call('GET', KEYS[1]) or '', redis.call('TIME') "
+    "local names = redis.call('ZRANGE', KEYS[2], 0, -1) "
+    "if string.find(holder, '^dl1%-0000000000000000') then "
+    "local ended = '-' .. now[1] .. string.format('%06d', now[2]) "
+    "for _, name in ipairs(redis.call('ZRANGEBYSCORE', KEYS[3], '-inf', ended)) do "
+    "table.insert(names, name) end end "
+    "for _, name in ipairs(names) do if is_ours(name) then return 1 end end "
+    "return is_ours(holder) and 1 or 0";
+
 /* Runs a script with the keys and arguments of an extend for 1 ms. An exclusive holder names only
  * the lock, which works while its slot moves. */
 static redisReply *run_script(redisContext *link, const struct work *work,
@@ -207,6 +220,39 @@ struct stored audit_lease(const struct work *work, const struct claim *claim)
 
     bool has_stayed_settled = atomic_load(&work->witness->settled_at) == settled_at;
     return has_stayed_settled ? stored : stored_for(UNKNOWN);
+}
+
+static int64_t remains_in_quorum(const struct work *work, const struct claim *claim)
+{
+    int64_t found = 0;
+    for (int nth = 0; nth < link_servers(work->url) && found == 0; nth++) {
+        found = ask_in_quorum(work, claim, remains_script, nth);
+    }
+    return found;
+}
+
+enum remains audit_remains(const struct work *work, int key, const char *owner)
+{
+    const struct claim any_owner = {.key = key, .owner = owner, .is_shared = true};
+    int64_t settled_at = atomic_load(&work->witness->settled_at);
+    if (!can_ask(work, settled_at)) {
+        return REMAINS_UNKNOWN;
+    }
+
+    int64_t found = (work->traits & TRAIT_QUORUM) != 0
+                        ? remains_in_quorum(work, &any_owner)
+                        : ask_master(work, &any_owner, remains_script);
+    if (found == UNKNOWN || atomic_load(&work->witness->settled_at) != settled_at) {
+        return REMAINS_UNKNOWN;
+    }
+    return found == 0 ? REMAINS_NONE : REMAINS_SOME;
+}
+
+enum remains audit_factory_remains(const struct work *work, int key, const char *owner)
+{
+    char factory[FACTORY_LENGTH + 1];
+    (void)snprintf(factory, sizeof factory, "%.*s", FACTORY_LENGTH, owner);
+    return audit_remains(work, key, factory);
 }
 
 bool audit_send_stale_extend(const struct work *work, const struct claim *claim)

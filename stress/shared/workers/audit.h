@@ -24,4 +24,12 @@ struct stored audit_lease(const struct work *work, const struct claim *claim);
  * delayed in the network. True: a server has accepted it. */
 bool audit_send_stale_extend(const struct work *work, const struct claim *claim);
 
+enum remains { REMAINS_UNKNOWN, REMAINS_NONE, REMAINS_SOME };
+
+/* Does the master, or any server of a quorum, store a lock or a ticket for this owner? */
+enum remains audit_remains(const struct work *work, int key, const char *owner);
+
+/* The same for any owner of this owner's factory. */
+enum remains audit_factory_remains(const struct work *work, int key, const char *owner);
+
 #endif /* AUDIT_H */

@@ -105,6 +105,7 @@ static void bury(struct crew *crew, int self, int status)
     }
     atomic_store(&place->where, OUTSIDE);
     atomic_store(&place->exposed, 0);
+    atomic_store(&place->awaits_release, false);
     atomic_store(&place->pid, 0);
     crew->running--;
     if (!expected) {

@@ -7,6 +7,9 @@
 
 enum { PROCESSES_MAX = 64, KEYS_MAX = 64 };
 
+/* Further threads of a process: see companions.h. Each has a row after those of the keys. */
+enum { COMPANIONS = 2, COMPANIONS_ROW = KEYS_MAX, ROWS = KEYS_MAX + COMPANIONS };
+
 /* A store that turns away a fence below the largest that it has seen, at reads and at writes. It
  * has no lock, for who holds one may be killed: the word names the cell that counts, and is
  * swapped. A process fills one of its own two cells, the one that does not count. */
@@ -36,14 +39,15 @@ struct witness {
     _Atomic int64_t promoted_until; /* and that holders ask until then, settled or not */
     _Atomic int64_t suspect_since;  /* only a loss after this excuses the latest suspicion */
     struct place places[PROCESSES_MAX];
-    _Atomic int64_t inside[KEYS_MAX][PROCESSES_MAX];   /* a packed presence; 0 = not inside */
-    _Atomic uint64_t last_fence[KEYS_MAX];   /* doubled, plus 1 if a writer had it */
+    _Atomic int64_t inside[ROWS][PROCESSES_MAX];   /* a packed presence; 0 = not inside */
+    _Atomic uint64_t last_fence[ROWS];   /* doubled, plus 1 if a writer had it */
     _Atomic uint64_t ledger[KEYS_MAX];
     struct store fenced_ledger[KEYS_MAX];
     _Atomic uint64_t acquired[PROCESSES_MAX];
     _Atomic uint64_t suspicions[PROCESSES_MAX];   /* the notes CLASH to UNCONFIRMED */
     _Atomic uint64_t connections[PROCESSES_MAX];  /* opened by factories that are closed */
     _Atomic int64_t longest_close[PROCESSES_MAX]; /* microseconds                        */
+    _Atomic uint64_t calls[CALL_KINDS];
     struct tape tapes[PROCESSES_MAX];
 };
 

@@ -4,6 +4,7 @@
 #include "stress/shared/program/program.h"
 #include "stress/shared/workers/parts/holding.h"
 
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
 
@@ -106,6 +107,7 @@ static void one_round(dlock_factory *factory)
             (void)dlock_release(&locks[1]);
         }
     }
+    breaches_write(me.tape, me.key);
     sleep_us((int64_t)random_below(4 * (uint64_t)me.work->hold_us + 1));
 }
 
@@ -120,6 +122,7 @@ static dlock_factory *open_factory(void)
     if (factory == NULL) {
         complain("%s", error.text);
     }
+    me.factory = factory;
     return factory;
 }
 
@@ -137,6 +140,13 @@ static void close_factory(dlock_factory *factory)
     }
 }
 
+/* Half of the processes only block. */
+static enum style style_of(const struct work *work, int self)
+{
+    static const enum style styles[] = {STYLE_BLOCKING, STYLE_LOOP, STYLE_THREADS, STYLE_BLOCKING};
+    return work->mixed ? styles[(size_t)self % (sizeof styles / sizeof *styles)] : STYLE_BLOCKING;
+}
+
 int worker_run(const struct work *work, int self, uint64_t birth)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
@@ -148,7 +158,18 @@ int worker_run(const struct work *work, int self, uint64_t birth)
     me.random =
         (work->seed + birth * PROCESSES_MAX + (uint64_t)self + 1) * UINT64_C(0x9e3779b97f4a7c15);
     sigaction(SIGTERM, &action, NULL);
+    me.style = style_of(work, self);
+    if (!cancels_prepare()) {
+        complain("no timer: %s", strerror(errno));
+        return 1;
+    }
+
     dlock_factory *factory = open_factory();
+    if (factory != NULL && me.style == STYLE_THREADS &&
+        !companions_start(work, self, factory, me.random)) {
+        complain("no thread can be started");
+        return 1;
+    }
     while (factory != NULL && atomic_load(&me.witness->ending) == 0) {
         if (tape_left(me.tape) < NOTES_MAX) {
             atomic_store(&me.witness->full, 1);
@@ -163,6 +184,8 @@ int worker_run(const struct work *work, int self, uint64_t birth)
     if (factory == NULL) {
         return 1;
     }
+    companions_stop();
     close_factory(factory);
+    breaches_write(me.tape, me.key);
     return 0;
 }

@@ -35,7 +35,8 @@ struct work {
 
 enum { WORKER_KEY_MAX = 64 };
 
-/* The name of a key on the server. -1 and `keys` are the partner keys of batches. */
+/* The name of a key on the server. -1 and `keys` are the partner keys of batches, and the next one
+ * is that of companions.h. */
 void worker_key(const struct work *work, int key, char name[WORKER_KEY_MAX]);
 
 /* A process's whole life; answers its exit status, 0: all went as it should. Ends when the witness

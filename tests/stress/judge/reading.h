@@ -32,8 +32,11 @@ TEST(test_nonsense_is_not_judged)
         assert_int_equal(judge(&paper.history, &paper.verdict), inside);
         paper.notes[0][2].key = 1;   /* of another lock than that which it holds */
         assert_int_equal(judge(&paper.history, &paper.verdict),
-                         kind == NOTE_ASKED || kind == NOTE_DIED);
+                         kind == NOTE_ASKED || kind == NOTE_DIED || kind == NOTE_BREACH);
     }
+    clear(1, 1);
+    write_note(0, NOTE_BREACH, 0, 10)->code = FINDING_COUNT;
+    assert_false(judge(&paper.history, &paper.verdict));
     clear(1, 1);
     write_fault(FAULT_KINDS, -1, 0, 1);
     assert_false(judge(&paper.history, &paper.verdict));

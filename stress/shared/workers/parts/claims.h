@@ -184,10 +184,28 @@ static bool still_inside(void)
     int64_t until = validity_end();
     if (until == 0) {
         note(NOTE_STALE, dlock_why(lock)->code);
+        watch_await_loss();
         return false;
     }
     lengthen_claim(until);
     return true;
+}
+
+static bool loop_renews(void)
+{
+    return me.style == STYLE_LOOP && me.options.auto_renew && me.options.max_hold_ms == 0;
+}
+
+/* As still_inside(), after a sleep, in which only a renewal can have lengthened the validity. */
+static bool still_renewed(void)
+{
+    int64_t before = me.until;
+    bool inside = still_inside();
+    bool was_renewed = me.until > before + me.lease_ms * 100;   /* by more than rounding */
+    if (loop_renews() && (!inside || was_renewed)) {
+        call_count(me.witness, inside ? CALL_LOOP_RENEWAL : CALL_LOOP_EXPIRY);
+    }
+    return inside;
 }
 
 #endif /* WORKER_CLAIMS_H */

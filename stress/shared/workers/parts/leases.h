@@ -55,7 +55,7 @@ static bool call_extend(int64_t expiry_ms)
                                     : dlock_once_finish(lock, "job", JOB_KEPT_MS);
     }
     if (random_below(STARTED_ONE_IN) == 0) {
-        return dlock_extend_start(lock, expiry_ms, on_done, NULL) && await_done();
+        return dlock_extend_start(lock, expiry_ms, on_done, start_next()) && await_done();
     }
     return dlock_extend(lock, expiry_ms);
 }
@@ -65,7 +65,10 @@ static bool extend(void)
 {
     int64_t expiry_ms = straggles() || random_below(2) == 0 ? 0 : draw_lease();
     int64_t promised = announce_lease(expiry_ms != 0 ? expiry_ms : me.options.expiry_ms);
-    if (call_extend(expiry_ms) && promised > me.promised) {
+    bool extended = call_extend(expiry_ms);
+    watch_note_result(extended);
+    cancel_judge_holder(extended);
+    if (extended && promised > me.promised) {
         me.promised = promised;
     }
     return check_lease();
@@ -84,6 +87,7 @@ static bool adopt(void)
     /* If the validity has ended, the old handle's release may be on its way. */
     dlock_forget(lock);
     me.has_handle = false;
+    watch_end(me.until);
     if (now_us() >= me.until) {
         return false;
     }
@@ -91,7 +95,7 @@ static bool adopt(void)
     struct attempt attempt;
     attempt_begin(&attempt, me.factory, 0);
     me.has_handle = dlock_adopt(me.factory, lock, me.name, me.owner, &me.options);
-    count_asked(attempt_end(&attempt, me.factory, lock));
+    count_asked(own_share(attempt_end(&attempt, me.factory, lock)));
     if (!me.has_handle) {
         audit();
         return false;
@@ -108,6 +112,7 @@ static void release_after(int64_t delay_ms)
     int64_t promised = announce_lease(delay_ms);
     shorten_claim(promised);
     if (!dlock_release_after(lock, delay_ms)) {
+        watch_note_result(false);
         me.leased_at = now_us();
         if (still_inside()) {
             audit();
@@ -117,6 +122,7 @@ static void release_after(int64_t delay_ms)
 
     /* A margin belongs to the validity, and does not shorten the delay. */
     me.has_handle = false;
+    watch_end(me.until);
     me.leased_at = now_us();
     promised += me.margin_ms * 1000;
     me.margin_ms = 0;

@@ -1,0 +1,19 @@
+/* Rules that a worker sees broken by itself, in any of its threads and callbacks. Only its main
+ * thread writes to its tape, so they are kept here until a round ends. */
+#ifndef BREACHES_H
+#define BREACHES_H
+
+#include "stress/shared/workers/witness.h"
+
+/* `finding` is an enum finding_kind. The fault that may explain it happened after `since`. */
+void breach_note(int finding, int64_t since);
+
+/* The same for something that happened earlier. */
+void breach_note_at(int finding, int64_t since, int64_t at);
+
+/* Moves them to the tape, as notes about this key. */
+void breaches_write(struct tape *tape, int key);
+
+void call_count(struct witness *witness, enum call_kind kind);
+
+#endif /* BREACHES_H */

@@ -1,0 +1,109 @@
+/* Checks calls that end without the lock: their retries, and what they leave on the servers. */
+#ifndef WORKER_FAILURES_H
+#define WORKER_FAILURES_H
+
+#include "stress/shared/workers/audit.h"
+#include "stress/shared/workers/parts/loop.h"
+
+enum { SETTLE_TURNS = 50, SETTLE_US = 2000, LATE_TIMEOUT_US = 50000 };
+
+/* What was known before the call. */
+struct precedent {
+    dlock_stats stats;
+    bool is_clean;   /* the servers had nothing of this factory for the key */
+    int64_t at;
+};
+
+/* The owner of an earlier hold shows the factory's id. Every such look costs a request. */
+static struct precedent precedent_take(const dlock_options *options)
+{
+    struct precedent before = {0};
+    bool is_checked = options->cancel_token != NULL || options->retry_count > 0;
+    if (is_checked && me.owner[0] != 0) {
+        before.is_clean = audit_factory_remains(me.work, me.key, me.owner) == REMAINS_NONE;
+    }
+
+    dlock_stats_get(me.factory, &before.stats);
+    before.at = now_us();
+    return before;
+}
+
+/* False: dlock says that it still owes a release, or a late request may be on its way. */
+static bool undos_settle(uint64_t disconnects_before)
+{
+    dlock_stats stats;
+    dlock_stats_get(me.factory, &stats);
+    for (int i = 0; i < SETTLE_TURNS && stats.debts > 0; i++) {
+        if (loop_is_due(now_us() + SETTLE_US)) {
+            dlock_process(me.factory);
+        }
+        dlock_stats_get(me.factory, &stats);
+    }
+    return stats.debts == 0 && stats.disconnects == disconnects_before;
+}
+
+static void remains_judge(enum remains remains, int64_t since)
+{
+    if (remains != REMAINS_UNKNOWN) {
+        call_count(me.witness, CALL_CLEANED);
+    }
+    if (remains == REMAINS_SOME) {
+        breach_note(FINDING_LEFTOVER, since);
+    }
+}
+
+static void leftovers_judge(const struct precedent *before)
+{
+    if (before->is_clean && undos_settle(before->stats.disconnects)) {
+        remains_judge(audit_factory_remains(me.work, me.key, me.owner), before->at);
+    }
+}
+
+/* A release without a callback has no result, so only the servers can show that it was sent. */
+static void unawaited_release_judge(void)
+{
+    if (undos_settle(me.disconnects)) {
+        remains_judge(audit_remains(me.work, me.key, me.owner), me.round_at);
+    }
+}
+
+/* A call with a limit has ended. The judge compares the shares of late timeouts, because a busy
+ * machine delays blocking calls as much as event loops. */
+static void limit_judge(int64_t began, int64_t wait_ms)
+{
+    int64_t late_us = now_us() - began - wait_ms * 1000;
+    if (late_us > OVERDUE_US) {
+        breach_note(FINDING_OVERDUE, began);
+    }
+    if (dlock_why(lock)->code != DLOCK_TIMEOUT) {
+        return;
+    }
+
+    bool has_loop = me.style == STYLE_LOOP;
+    call_count(me.witness, has_loop ? CALL_LOOP_TIMEOUT : CALL_TIMEOUT);
+    if (late_us > LATE_TIMEOUT_US) {
+        call_count(me.witness, has_loop ? CALL_LOOP_LATE : CALL_LATE);
+    }
+}
+
+/* The call has used up its retries. A lease that ends shortens a pause, and a fault adds commands,
+ * so the judge looks only at the share of the calls that are odd. */
+static void retries_note(const dlock_options *options, const struct precedent *before)
+{
+    dlock_stats stats;
+    dlock_stats_get(me.factory, &stats);
+    uint64_t commands = stats.commands - before->stats.commands;
+    uint64_t attempts = (uint64_t)options->retry_count + 1;
+    bool counts_attempts = options->no_queue && me.work->one_server && me.style != STYLE_THREADS;
+
+    /* By the library's clock, each pause may be up to a millisecond longer. */
+    int64_t pauses_us = options->retry_count * (options->retry_delay_ms - INT64_C(1)) * 1000;
+    bool is_odd = now_us() - before->at < pauses_us || commands < attempts ||
+                  (counts_attempts && commands > attempts);
+    call_count(me.witness, CALL_EXHAUSTED);
+    if (is_odd) {
+        call_count(me.witness, CALL_MISCOUNTED);
+    }
+}
+
+#endif /* WORKER_FAILURES_H */
