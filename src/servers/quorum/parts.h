@@ -259,14 +259,20 @@ static bool dlocki_parts_count(const dlock_factory *factory, dlocki_quorum *quor
     return quorum->until > -INT64_MAX;
 }
 
-/* The time in which a majority replies. Every wait of a quorum grows with it. */
-static int64_t dlocki_quorum_trip(const dlock_factory *factory)
+/* The time in which a majority replies; INT64_MAX if no majority is connected. */
+static int64_t dlocki_majority_trip(const dlock_factory *factory)
 {
     int64_t trips[DLOCKI_QUORUM_MAX] = {0};
     DLOCKI_EACH_NODE (node, factory) {
         trips[node->index] = dlocki_is_proven(&node->link) ? node->link.trip_ms : INT64_MAX;
     }
-    return dlocki_least(dlocki_middle(factory, trips), factory->command_timeout_ms / 4);
+    return dlocki_middle(factory, trips);
+}
+
+/* Every wait of a quorum grows with this. */
+static int64_t dlocki_quorum_trip(const dlock_factory *factory)
+{
+    return dlocki_least(dlocki_majority_trip(factory), factory->command_timeout_ms / 4);
 }
 
 /* Waits until `*until`, which is first set to `span_ms` from now if it is 0. Returns true and plans

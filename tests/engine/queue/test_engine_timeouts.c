@@ -152,6 +152,38 @@ TEST(only_a_poll_with_time_left_replaces_a_quiet_connection)
     }
 }
 
+TEST(a_late_poll_on_a_forgotten_connection_still_gets_a_free_lock)
+{
+    enum { QUIET = 2 * DLOCKI_IDLE_MS };
+    line_begin(TRIP);
+    world_fault(&the_world, FAULT_DEAF, ASK)->skip = 1;
+    const dlock_options options = {
+        .wait_ms = QUIET + 3 * STALL, .retry_delay_ms = QUIET, .no_queue = true};
+
+    struct call *call = ask_for(0, &options);
+    run(WAIT);
+    ghost_release(&the_world);
+    assert_succeeds(2 * QUIET, call);
+    scene_end();
+}
+
+/* The poll is too late for a new connection, and the program then sleeps past its deadline. */
+TEST(a_late_timer_does_not_turn_a_last_poll_into_silence)
+{
+    enum { QUIET = 2 * DLOCKI_IDLE_MS };
+    line_begin(TRIP);
+    world_fault(&the_world, FAULT_DEAF, ASK)->skip = 1;
+    const dlock_options options = {
+        .wait_ms = QUIET + STALL, .retry_delay_ms = QUIET, .no_queue = true, .fail_open = true};
+
+    struct call *call = ask_for(0, &options);
+    run(QUIET + STALL / 2);
+    world_sleep(&the_world, DLOCKI_SILENCE_MS + STALL);
+    assert_fails(WAIT, call, DLOCK_TIMEOUT);
+    run(BOUND);
+    scene_end();
+}
+
 TEST(a_last_attempt_replaces_a_forgotten_connection_in_time)
 {
     enum { QUIET = 2 * DLOCKI_IDLE_MS };

@@ -609,6 +609,24 @@ TEST(the_fence_does_not_wait_for_a_server_that_is_known_to_be_far)
     quorum_end();
 }
 
+/* Each call has a poll under way at some distance from its deadline. */
+TEST(a_distant_quorum_that_answers_is_not_silent)
+{
+    enum { DISTANT = 600, STEPS = 12 };
+    for (int i = 0; i < STEPS; i++) {
+        dlock_factory *factory = quorum_begin("hhh", 1);
+        works_again(factory, "warm");
+        set_distances("111", DISTANT / 2);
+        struct call *call =
+            ask_for(0, &(dlock_options){.wait_ms = (5 * STEPS + i) * DISTANT / STEPS,
+                                        .retry_delay_ms = 10,
+                                        .no_queue = true});
+        assert_fails(7 * DISTANT, call, DLOCK_TIMEOUT);
+        run(2 * DISTANT);
+        quorum_end();
+    }
+}
+
 TEST(the_wait_for_a_silent_server_does_not_outlast_a_short_lease)
 {
     quorum_begin(".k.sh", 1);
