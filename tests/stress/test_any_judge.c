@@ -251,6 +251,56 @@ TEST(fail_open_covers_its_consequences_and_no_other_bug)
     FINDS("overlapfail-open", ASKS(0, A), GOES_ON(1, A, 0), STORES(10, B), TAKES(20, C));
 }
 
+/* B hears a refusal while no worker is sure to hold the lock, and then loses its server. */
+#define B_GOES_ON_UNNOTICED STORES(0, A), ASKS(2, B), FREES(5, A), STORES(10, C), GOES_ON(50, B, 7)
+
+TEST(a_second_holder_shows_that_a_claim_in_an_outage_had_no_grant)
+{
+    FINDS("fail-open", B_GOES_ON_UNNOTICED);
+    FINDS("fail-open", STORES(0, A), ASKS(2, B), FREES(5, A), GOES_ON(50, B, 7), STORES(60, C));
+    assert_explained(RULE_FAIL_OPEN, "B could use no server", "--accept fail-open");
+
+    /* The release has written only to a key that wakes waiters. */
+    FINDS("fail-open", STORES(0, A), ASKS(2, B), FREES(5, A),
+          {6 * MS, SERVER_RAN, A, .sent = 6 * MS, .effect = EFFECT_ADDS, .key = "\"wake\""},
+          GOES_ON(50, B, 7), STORES(60, C));
+
+    /* The key of A's earlier attempt has expired before this call. */
+    FINDS("fail-open", ASKS(0, A), SETS(1, A, 0), EXPIRES(1001), FAILS(1100, A, 0), ASKS(1200, A),
+          GOES_ON(1210, A, 1205), STORES(1220, B));
+
+    /* The release of A's first hold was lost, so its second claim looks like a re-entry. */
+    FINDS("fail-open", STORES(0, A), TRIES_TO_FREE(2, A), ASKS(900, A), GOES_ON(901, A, 0),
+          EXPIRES(1000), STORES(1010, B));
+}
+
+TEST(such_a_claim_causes_no_finding_of_another_kind)
+{
+    FINDS("fail-open", B_GOES_ON_UNNOTICED, CLAIMS(60, C), FREES(70, C), STORES(2000, A),
+          CLAIMS(2100, B));
+    assert_true(ruling.failed_open[B]);
+
+    /* A has renewed its lock. */
+    FINDS("fail-open", STORES(0, A), RUNS(900, A, 900, TIMES, "", ), ASKS(1100, B),
+          RUNS(1200, A, 1200, TIMES, "", ), GOES_ON(1300, B, 1250), CLAIMS(1400, A));
+}
+
+TEST(an_outage_does_not_turn_another_bug_into_fail_open)
+{
+    FINDS("overlapfail-open", B_GOES_ON_UNNOTICED, TAKES(60, A));
+    FINDS("overlap", ASKS(0, A), SETS(1, A, 0), GOES_ON(50, A, 2), STORES(60, B));
+
+    /* A hands the lock over to B. */
+#define B_INHERITS STORES(0, A), ASKS(2, B), TRIES_TO_FREE(5, A), SETS(6, A, 0), GOES_ON(50, B, 7)
+    FINDS("overlap", B_INHERITS, STORES(60, C));
+    FINDS("data-loss", B_INHERITS, EMPTIES(55, 0), STORES(60, C));
+
+    /* A has re-entered, and B overwrites its key, or ignores it. */
+#define A_REENTERS STORES(0, A), TRIES_TO_FREE(2, A), ASKS(5, A), GOES_ON(6, A, 0)
+    FINDS("overlap", A_REENTERS, STORES(60, B));
+    FINDS("overlap", A_REENTERS, TAKES(60, B));
+}
+
 #define DIES_WITH(early_ms, late_ms) \
     STORES(0, A), RUNS(1500, A, 1500, TIMES, "", ), HAS(2000, early_ms), \
         AT(8000, A, WORKER_KILLED), HAS(8000, late_ms), ASKS(8001, D)

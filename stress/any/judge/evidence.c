@@ -53,6 +53,11 @@ struct fates {
     struct fate of_key[FATES_MAX];   /* without a store, the entry is free */
 };
 
+static bool stores(const struct event *event)
+{
+    return event->effect == EFFECT_SETS || event->effect == EFFECT_ADDS;
+}
+
 static bool changes(const struct event *event, const struct event *store)
 {
     bool is_same_key = event->effect == EFFECT_DELETES ? strstr(event->text, store->key) != NULL
@@ -152,7 +157,7 @@ struct fate fate_of(const struct timeline *timeline, const struct event *grant,
     for (const struct event *each = call; each != NULL && each < until; each++) {
         bool is_of_call =
             each->worker == grant->worker && each->sent >= call->time && each->sent <= grant->time;
-        if (is_of_call && (each->effect == EFFECT_SETS || each->effect == EFFECT_ADDS)) {
+        if (is_of_call && stores(each)) {
             follow_store(&fates, each);
             continue;
         }
@@ -186,23 +191,29 @@ static const struct event *grant_before(const struct timeline *timeline, const s
     return last_event(timeline, grant, grant->worker, SAID_ACQUIRED, SAID_ACQUIRED);
 }
 
-/* The hold before may have been a re-entry too, which has stored nothing. */
-bool may_reenter(const struct timeline *timeline, const struct event *grant)
+/* The fate of the worker's last key before that grant. The hold before may have been a re-entry
+ * too, which has stored nothing. */
+static struct fate earlier_fate(const struct timeline *timeline, const struct event *grant,
+                                const struct event *until)
 {
-    const struct event *call = open_call(timeline, grant);
-    for (const struct event *held = grant_before(timeline, grant); held != NULL;
-         held = grant_before(timeline, held)) {
-        struct fate fate = fate_of(timeline, held, call);
-        if (fate.store != NULL || timeline->lacks_traffic) {
-            return fate.end == NULL;
-        }
+    struct fate fate = {0};
+    for (const struct event *held = grant_before(timeline, grant);
+         held != NULL && fate.store == NULL; held = grant_before(timeline, held)) {
+        fate = fate_of(timeline, held, until);
     }
-    return false;
+    return fate;
 }
 
-/* An earlier attempt may have stored the key, or another worker may have handed it over. A library
- * may turn the notifications off, so only a later change proves that changes are recorded. */
-bool nothing_changed_for(const struct timeline *timeline, const struct event *grant)
+bool may_reenter(const struct timeline *timeline, const struct event *grant)
+{
+    struct fate fate = earlier_fate(timeline, grant, open_call(timeline, grant));
+    bool is_unrecorded = timeline->lacks_traffic && grant_before(timeline, grant) != NULL;
+    return is_unrecorded || (fate.store != NULL && fate.end == NULL);
+}
+
+/* The first attempt since the worker's last release. */
+static const struct event *first_call_for(const struct timeline *timeline,
+                                          const struct event *grant)
 {
     const struct event *first_call = grant;
     for (const struct event *each = open_call(timeline, grant);
@@ -210,13 +221,70 @@ bool nothing_changed_for(const struct timeline *timeline, const struct event *gr
          each = last_event(timeline, each, grant->worker, ASKED_ACQUIRE, ASKED_RELEASE)) {
         first_call = each;
     }
+    return first_call;
+}
 
+/* An earlier attempt may have stored the key, or another worker may have handed it over. A library
+ * may turn the notifications off, so only a later change proves that changes are recorded. */
+bool nothing_changed_for(const struct timeline *timeline, const struct event *grant)
+{
+    const struct event *first_call = first_call_for(timeline, grant);
     for (const struct event *each = first_call; each < timeline->events + timeline->count; each++) {
         if (each->kind == SERVER_RAN && each->effect != EFFECT_NONE) {
             return each->sent > grant->heard;
         }
     }
     return false;
+}
+
+static bool is_gone_before(const struct event *store, const struct event *call)
+{
+    for (const struct event *each = store; each < call; each++) {
+        bool removes_key = each->effect == EFFECT_DELETES || each->effect == EFFECT_EXPIRES;
+        if (removes_key && changes(each, store)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The worker's own write may be a grant, and so may a hand-off. A write in another worker's acquire
+ * is for that worker. `lock_key` is NULL if any key may be the lock. */
+static bool may_have_heard_grant(const struct timeline *timeline, const struct event *claim,
+                                 const char *lock_key)
+{
+    const struct event *call = open_call(timeline, claim);
+    for (const struct event *each = first_call_for(timeline, claim); each < claim; each++) {
+        bool stores_lock = stores(each) && (lock_key == NULL || strcmp(each->key, lock_key) == 0);
+        if (stores_lock && each->sent <= claim->heard && !is_gone_before(each, call) &&
+            (each->worker == claim->worker || errand_of(timeline, each) != ERRAND_ACQUIRE)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A re-entry is to blame only if its key has expired, or its own worker has removed it. */
+static bool reentry_was_sound(const struct timeline *timeline, const struct event *claim,
+                              const struct event *until)
+{
+    const struct event *end = earlier_fate(timeline, claim, until).end;
+    return end == NULL || (end->kind != SERVER_EXPIRED && end->worker != claim->worker);
+}
+
+bool lacks_grant(const struct timeline *timeline, const struct event *claim,
+                 const struct event *rival, const struct event *until)
+{
+    /* A library may turn the notifications off. */
+    bool records_changes = !timeline->lacks_traffic && last_write_to(timeline, until) != NULL;
+    if (!records_changes ||
+        (may_reenter(timeline, claim) && reentry_was_sound(timeline, claim, until))) {
+        return false;
+    }
+
+    struct fate fate = fate_of(timeline, rival, until);
+    bool shows_lock = fate.store != NULL && !fate.has_several;
+    return !may_have_heard_grant(timeline, claim, shows_lock ? fate.store->key : NULL);
 }
 
 /* ----------------------------------------------------------------- the time that a key has left */

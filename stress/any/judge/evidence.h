@@ -54,6 +54,11 @@ bool may_reenter(const struct timeline *timeline, const struct event *grant);
 /* Is it sure that no key changed from the worker's first attempt until its last good reply? */
 bool nothing_changed_for(const struct timeline *timeline, const struct event *grant);
 
+/* At the answer `until`, the holds of `claim` and `rival` conflict. Is it sure that the worker of
+ * `claim` heard of no grant? */
+bool lacks_grant(const struct timeline *timeline, const struct event *claim,
+                 const struct event *rival, const struct event *until);
+
 /* The last write to the key that this event shows, or NULL. */
 const struct event *last_write_to(const struct timeline *timeline, const struct event *key);
 bool is_write_to(const struct event *event, const struct event *key);
