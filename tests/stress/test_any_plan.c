@@ -1,5 +1,5 @@
-/* Which runs the sweep of stress/any plans, on timelines that are written here. Nothing is played.
- * The lease is 1000 ms. */
+/* Which runs the sweep of stress/any plans, on timelines that are written here, and how requests
+ * are read. Nothing is played. The lease is 1000 ms. */
 #include "stress/any/sweep/sweep.h"
 
 #include <setjmp.h>
@@ -274,6 +274,25 @@ TEST(a_point_whose_runs_were_skipped_is_reported_as_not_struck)
     sweep_end(&sweep);
     assert_int_equal(sweep.coverage.struck[0], 1);
     assert_string_equal(sweep.coverage.missed, "the reply to sweep-free/set");
+}
+
+static bool subscribes(const char *request)
+{
+    return subscribes_to_notifications(request, strlen(request));
+}
+
+TEST(only_the_channels_of_the_server_are_keyspace_notifications)
+{
+    assert_true(subscribes("SUBSCRIBE own \"__keyspace@0__:key-1\"\r\n"));
+    assert_true(subscribes("PING\r\n*2\r\n$9\r\nsubscribe\r\n$18\r\n__keyevent@0__:del\r\n"));
+    assert_true(subscribes("PSUBSCRIBE __key*__:*\r\n"));
+    assert_true(subscribes("PSUBSCRIBE __keyspace*:key-1\r\n"));
+    assert_true(subscribes("PSUBSCRIBE __keyevent@?__:expired\r\n"));
+
+    assert_false(subscribes("SUBSCRIBE mutex__key-1\r\n"));
+    assert_false(subscribes("SUBSCRIBE __key-1 __key* own:__keyspace@0__:key-1\r\n"));
+    assert_false(subscribes("PSUBSCRIBE mutex__key* __key-* *:released\r\n"));
+    assert_false(subscribes("SUBSCRIBE own\r\nPUBLISH __keyspace@0__:key-1 del\r\n"));
 }
 
 int main(void)

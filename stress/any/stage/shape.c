@@ -97,17 +97,40 @@ void digest_add_word(struct digest *digest, const char *word, size_t length)
     digest->name = digest->name != 0 ? digest->name : digest->whole;
 }
 
-/* Reads one command, as an array or inline, and keeps its first two words. */
+/* The words of one command, as an array or inline, that have not been read yet. */
+struct command {
+    struct span line;
+    bool is_inline;
+    size_t left;   /* of an array */
+};
+
+static struct command begin_command(struct span *rest)
+{
+    struct span line = read_line(rest);
+    bool is_inline = length_of(line) == 0 || *line.at != '*';
+    return (struct command){line, is_inline, count_in(line, length_of(*rest))};
+}
+
+/* Returns false after the last word. */
+static bool read_word(struct command *command, struct span *rest, struct span *word)
+{
+    if (command->is_inline ? length_of(command->line) == 0 : command->left == 0) {
+        return false;
+    }
+    *word = command->is_inline ? read_inline_word(&command->line) : read_bulk(rest);
+    command->left -= !command->is_inline;
+    return true;
+}
+
+/* Reads one command, and keeps its first two words. */
 static struct digest read_command(struct span *rest, struct span words[2])
 {
     struct digest digest = {0};
-    struct span line = read_line(rest);
-    bool is_inline = length_of(line) == 0 || *line.at != '*';
-    size_t count = count_in(line, length_of(*rest));
-    words[0] = words[1] = (struct span){line.at, line.at};
+    struct command command = begin_command(rest);
+    struct span word = {command.line.at, command.line.at};
+    words[0] = words[1] = word;
 
-    for (size_t i = 0; is_inline ? line.at < line.end : i < count; i++) {
-        struct span word = is_inline ? read_inline_word(&line) : read_bulk(rest);
+    for (size_t i = 0; read_word(&command, rest, &word); i++) {
         digest_add_word(&digest, word.at, length_of(word));
         if (i < 2) {
             words[i] = word;
@@ -222,6 +245,44 @@ bool shape_may_meet(const char *shape, enum refusal refusal)
     default:
         return !is_among(shape, "unwatch watch");
     }
+}
+
+/* -------------------------------------------------------------------------------- subscriptions */
+
+static bool is_word(struct span word, const char *text)
+{
+    return length_of(word) == strlen(text) && strncasecmp(word.at, text, strlen(text)) == 0;
+}
+
+/* A pattern that begins with a wildcard may be meant for any channel, so it does not count. */
+static bool begins_like(struct span channel, bool is_pattern, const char *prefix)
+{
+    for (size_t i = 0; i < length_of(channel) && prefix[i] != '\0'; i++) {
+        char byte = channel.at[i];
+        if (byte != prefix[i]) {
+            bool is_wildcard = is_pattern && (byte == '*' || byte == '?' || byte == '[');
+            return is_wildcard && i >= strlen("__");
+        }
+    }
+    return length_of(channel) >= strlen(prefix);
+}
+
+bool subscribes_to_notifications(const char *bytes, size_t length)
+{
+    bool found = false;
+    for (struct span rest = {bytes, bytes + length}; rest.at < rest.end && !found;) {
+        struct command command = begin_command(&rest);
+        struct span word = {bytes, bytes};
+        read_word(&command, &rest, &word);
+
+        bool is_pattern = is_word(word, "psubscribe");
+        bool subscribes = is_pattern || is_word(word, "subscribe");
+        while (read_word(&command, &rest, &word)) {
+            found |= subscribes && (begins_like(word, is_pattern, "__keyspace@") ||
+                                    begins_like(word, is_pattern, "__keyevent@"));
+        }
+    }
+    return found;
 }
 
 /* -------------------------------------------------------------------------------------- replies */

@@ -52,6 +52,9 @@ void shapes_first(const struct shapes *shapes, char shape[SHAPE_MAX]);
 
 int shapes_count(const struct shapes *shapes, const char *shape);
 
+/* Does a command in these bytes subscribe to keyspace notifications? */
+bool subscribes_to_notifications(const char *bytes, size_t length);
+
 /* Checksums by which a command is recognized when the server reports it. */
 struct digest {
     unsigned name;    /* of its first word */
