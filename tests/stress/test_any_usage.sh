@@ -73,6 +73,17 @@ the replica takes over|needs a replica
 A is cut off; A acquires|fault keeps A from acquiring
 END
 
+# No part of a file is dropped in silence.
+while IFS='|' read -r format text; do
+    # shellcheck disable=SC2059 # the format writes the bytes
+    printf "$format" 1 >"$work/story"
+    refuses "$text" true --scenario "$work/story"
+done <<'END'
+A acquires # one\rA releases\r\n\r%d|story:4: unknown step "1"
+A acquires\n\0%d|story: byte 12 is a NUL
+%087d leases pass, and more|story:1: a step can have 99 characters at most
+END
+
 # --- a quorum ---
 
 refuses '--quorum takes a number' true --quorum 2

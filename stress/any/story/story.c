@@ -97,6 +97,11 @@ static bool add_step(struct story *story, const char *text, int length, int line
         return false;
     }
     struct step *step = &story->steps[story->count++];
+    if (length >= (int)sizeof step->text) {
+        complain("%s:%d: a step can have %zu characters at most", story->name, line,
+                 sizeof step->text - 1);
+        return false;
+    }
     snprintf(step->text, sizeof step->text, "%.*s", length, text);
     for (step->phrase = phrases; step->phrase->pattern != NULL; step->phrase++) {
         if (match(step)) {
@@ -115,12 +120,18 @@ static bool add_step(struct story *story, const char *text, int length, int line
     return false;
 }
 
+/* A line ends with LF, CR LF, or CR alone. Returns 0 if no line ends here. */
+static size_t line_end_length(const char *text)
+{
+    return strncmp(text, "\r\n", 2) == 0 ? 2 : *text == '\r' || *text == '\n';
+}
+
 /* A step ends with its line or with a semicolon. A comment runs from # to the end of the line. */
 static bool parse(struct story *story, const char *text)
 {
     for (int line = 1; *text != '\0';) {
         text += strspn(text, " \t;");
-        const char *end = text + strcspn(text, ";#\n");
+        const char *end = text + strcspn(text, ";#\r\n");
         int length = (int)(end - text);
         while (length > 0 && isspace((unsigned char)text[length - 1])) {
             length--;
@@ -128,11 +139,9 @@ static bool parse(struct story *story, const char *text)
         if (length > 0 && !add_step(story, text, length, line)) {
             return false;
         }
-        text = *end == '#' ? end + strcspn(end, "\n") : end;
-        if (*text == '\n') {
-            text++;
-            line++;
-        }
+        text = *end == '#' ? end + strcspn(end, "\r\n") : end;
+        line += line_end_length(text) > 0;
+        text += line_end_length(text);
     }
     if (story->count == 0) {
         complain("%s: the story has no steps", story->name);
@@ -152,8 +161,14 @@ static bool parse_file(struct story *story)
     if (error != 0) {
         complain("\"%s\" is neither a scenario of --list nor a readable story: %s", story->name,
                  strerror(error));
+        return false;
     }
-    return error == 0 && parse(story, text);
+    if (strlen(text) < length) {
+        complain("%s: byte %zu is a NUL; save the story as ASCII or UTF-8", story->name,
+                 strlen(text) + 1);
+        return false;
+    }
+    return parse(story, text);
 }
 
 bool story_load(struct story *story, const char *name)
