@@ -190,6 +190,22 @@ class Reentrant(Plain):
         return True
 
 
+class Patient(Plain):
+    """It reports its first failure, and retries for ever after a later one."""
+
+    has_failed = False
+
+    def take(self):
+        while True:
+            try:
+                return super().take()
+            except OSError:
+                if not Patient.has_failed:
+                    Patient.has_failed = True
+                    raise
+            time.sleep(0.05)
+
+
 # --- bugs in an outage ---
 
 class FailsOpen(Waiting):

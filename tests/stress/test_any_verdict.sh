@@ -21,6 +21,8 @@ while read -r scenario error; do
 done <"$work/outages"
 begin adds "$lock AddsToItsLease" --scenario late-kill --lease-ms 2000 --patience-ms 60000
 begin generous "$lock Generous" --scenario late-kill --patience-ms 60000
+echo "A's connections are refused; A tries for up to 2 seconds; A is killed" >"$work/brief"
+begin patient "$lock Patient" --scenario "$work/brief" --patience-ms 1000 --json "$work/patient"
 shared_home=$home
 
 # --- a lock that does not use the test's server
@@ -148,6 +150,12 @@ while read -r scenario error; do
     check "$scenario finds fail-open after the retries" caught "$scenario" fail-open
 done <"$work/outages"
 check 'the report explains it' explains 'could use no server'
+check 'that outage has tested something' eval '! says "still waited"'
+
+collect patient
+check 'an outage that tested nothing is no failure' counts 0 '1 passed'
+check 'the verdict names it' verdict_says '1 outage tested nothing, because the client still waited'
+check 'the JSON counts it' grep -q '"still_waited": 1' "$work/patient"
 
 collect adds
 check 'renewals that add up are caught within any patience' caught late-kill stuck

@@ -108,6 +108,7 @@ struct timeline {
     bool lacks_traffic;    /* there was too much to record */
     bool signals_missed;   /* a worker kept running after SIGSTOP */
     bool uses_notifications;   /* a worker has subscribed to those about keys */
+    bool still_waited;         /* an outage ended before the client had given up */
     bool has_equal_clocks;     /* a control: the story's clocks do not jump */
     unsigned not_of_clock;     /* a bit for each rule whose breach no clock explains */
     enum ending ending;

@@ -50,7 +50,7 @@ static size_t count_evidence(const struct run *run)
 /* What there is to say besides the result. If there is a remark, `separator` comes before it. */
 static void print_remarks(FILE *out, const struct run *run, const char *separator)
 {
-    bool has_caveat = run->result == PASSED && *run->timeline.why != '\0';
+    bool has_caveat = run->timeline.ending == END_COMPLETE && *run->timeline.why != '\0';
     if (run->result == SKIPPED || run->result == NOT_PROVEN || has_caveat) {
         fprintf(out, "%s%s", separator, run->timeline.why);
         separator = "; ";
@@ -218,6 +218,7 @@ static void json_gaps(FILE *out, const struct report *report)
     fprintf(out, "\"without_redis\": %s,\n", report->without_redis ? "true" : "false");
     fprintf(out, "\"signals_missed\": %s,\n", report->signals_missed ? "true" : "false");
     fprintf(out, "\"uses_notifications\": %s,\n", report->uses_notifications ? "true" : "false");
+    fprintf(out, "\"still_waited\": %d,\n", report->still_waited);
     fprintf(out, "\"left_out\": {\"scenarios\": %d, \"situations\": %d, \"runs\": %d},\n",
             left_out[UNIT_SCENARIO], left_out[UNIT_SITUATION], left_out[UNIT_RUN]);
 }
@@ -484,6 +485,7 @@ void report_add(struct report *report, const struct run *run)
     examples_offer(&report->examples, run, report->options.accepted);
     count_skipped(report, run);
     report->uses_notifications |= run->timeline.uses_notifications;
+    report->still_waited += run->timeline.still_waited;
     for (int rule = 0; rule < RULES; rule++) {
         report->found[rule] += run->ruling.breaches[rule].event != NULL;
     }
@@ -538,6 +540,10 @@ static void print_gaps(FILE *out, const struct report *report)
         fputs("; the lock subscribes to keyspace notifications, which are on here "
               "but off by default",
               out);
+    }
+    if (report->still_waited > 0) {
+        fprintf(out, "; %d %s tested nothing, because the client still waited",
+                report->still_waited, report->still_waited == 1 ? "outage" : "outages");
     }
 
     const char *separator = "; --skip left out";

@@ -59,6 +59,7 @@ struct report {
     bool without_redis;            /* the lock works, but not through REDIS_URL */
     bool signals_missed;           /* in any run                                */
     bool uses_notifications;       /* in any run                                */
+    int still_waited;              /* runs whose outage has tested nothing      */
     char why_early[3 * TEXT_MAX];  /* empty unless the test has ended early     */
     char *last_timeline;           /* of the run that has ended it, or NULL     */
     FILE *json;                    /* or NULL                                   */
