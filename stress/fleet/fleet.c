@@ -20,7 +20,7 @@ static bool all_rows_fit(const struct table *table)
 
 static int measure(const struct table *table, struct meter *meter)
 {
-    int missed = 0;
+    struct score score = {0};
     for (int i = 0; i < table->count; i++) {
         const struct row *row = &table->rows[i];
         char title[48];
@@ -30,19 +30,18 @@ static int measure(const struct table *table, struct meter *meter)
         int status = trial_run(row, title, meter, &result);
         if (status != GOOD) {
             complain("stopped in %s", title);
-            return missed > 0 ? VIOLATED : status;
+            return score.missed > 0 ? VIOLATED : status;
         }
 
         if (i == 0) {
             row_print_heading();
         }
         row_print(row, &result);
-        missed += row_miss(row, &result) != NULL;
+        score_add(&score, row, &result);
     }
 
-    printf("verdict: %s: %d of %d targets met\n", missed > 0 ? "BAD" : "good",
-           table->count - missed, table->count);
-    return missed > 0 ? VIOLATED : GOOD;
+    score_print(stdout, &score);
+    return score.missed > 0 ? VIOLATED : GOOD;
 }
 
 int main(int argc, char **argv)

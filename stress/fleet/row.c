@@ -1,7 +1,5 @@
 #include "stress/fleet/row.h"
 
-#include <stdio.h>
-
 const char *const kind_names[] = {"holders", "waiters", "callers", "busy", NULL};
 const char *const setup_names[] = {"single", "replica", "sentinel", "cluster", "quorum", NULL};
 const char *const outage_names[] = {"restart", "stall", NULL};
@@ -45,17 +43,39 @@ static bool wastes_too_much(const struct row *row, int wasted)
 
 const char *row_miss(const struct row *row, const struct result *result)
 {
-    bool is_strict = !is_overload(row) && row->kind != BUSY;
-    if (is_strict && result->lost > 0) {
+    bool may_waste = is_overload(row) || row->kind == BUSY;
+    if (!row->may_lose && result->lost > 0) {
         return "lost";
     }
     if (result->back_ms < 0) {
         return "late";
     }
-    if (is_strict && wastes_too_much(row, result->wasted)) {
+    if (!may_waste && wastes_too_much(row, result->wasted)) {
         return "wasted";
     }
     return NULL;
+}
+
+void score_add(struct score *score, const struct row *row, const struct result *result)
+{
+    score->rows++;
+    score->missed += row_miss(row, result) != NULL;
+    if (row->may_lose && result->lost > 0) {
+        score->losing_rows++;
+        score->lost += result->lost;
+    }
+}
+
+void score_print(FILE *out, const struct score *score)
+{
+    fprintf(out, "verdict: %s: %d of %d targets met", score->missed > 0 ? "BAD" : "good",
+            score->rows - score->missed, score->rows);
+    if (score->lost > 0) {
+        fprintf(out, "; %d %s lost in %d %s beyond the limit on purpose", score->lost,
+                score->lost == 1 ? "lock was" : "locks were", score->losing_rows,
+                score->losing_rows == 1 ? "row that is" : "rows that are");
+    }
+    fprintf(out, "\n");
 }
 
 void row_print_heading(void)

@@ -3,6 +3,7 @@
 #define ROW_H
 
 #include <stdbool.h>
+#include <stdio.h>
 
 enum kind { HOLDERS, WAITERS, CALLERS, BUSY };
 enum topology { SINGLE, REPLICA, SENTINEL, CLUSTER, QUORUM };
@@ -13,7 +14,7 @@ extern const char *const kind_names[];
 extern const char *const setup_names[];
 extern const char *const outage_names[];
 
-/* With more clients or shorter leases, a fleet only has to come back. */
+/* With more clients or shorter leases, a fleet gets more time, and may waste handshakes. */
 enum { USUAL_CLIENTS = 2000, USUAL_LEASE_S = 30 };
 
 struct row {
@@ -23,6 +24,7 @@ struct row {
     enum topology setup;
     enum outage outage;
     int handshake_ms;   /* added to each handshake, from the fault on */
+    bool may_lose;      /* it is beyond the limit on purpose          */
 };
 
 /* What has happened since the fault began. */
@@ -43,6 +45,17 @@ int row_limit_s(const struct row *row);
 
 /* How the result misses the row's target; NULL if it meets it. */
 const char *row_miss(const struct row *row, const struct result *result);
+
+/* The rows so far. */
+struct score {
+    int rows;
+    int missed;
+    int losing_rows;   /* that may lose locks, and did */
+    int lost;          /* locks, in those rows         */
+};
+
+void score_add(struct score *score, const struct row *row, const struct result *result);
+void score_print(FILE *out, const struct score *score);
 
 void row_print_heading(void);
 void row_print(const struct row *row, const struct result *result);

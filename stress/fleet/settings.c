@@ -33,7 +33,9 @@ static const char usage[] =
     "  late     not all clients were back within the row's limit\n"
     "  wasted   the clients of a single server wasted one handshake each, or more;\n"
     "           if it has a replica, more than two each\n"
-    "With busy clients, over 2000 clients, or leases under 30 s, only \"late\" applies.\n"
+    "\"wasted\" does not apply to busy clients, over 2000 clients, or leases under 30 s.\n"
+    "Two of the table's fleets are beyond the limit on purpose: 4000 holders, and\n"
+    "leases of 6 s. Only they may lose locks, and the verdict counts their losses.\n"
     "\n"
     "Exit status:\n"
     "  0        all rows met their targets\n"
@@ -50,8 +52,8 @@ static const struct row fleets[ROWS_MAX / 2] = {
     {USUAL_CLIENTS, CALLERS, USUAL_LEASE_S, .setup = SINGLE},
     {USUAL_CLIENTS, BUSY, USUAL_LEASE_S, .setup = SINGLE},
     {USUAL_CLIENTS, HOLDERS, USUAL_LEASE_S, .setup = REPLICA},
-    {4000, HOLDERS, USUAL_LEASE_S, .setup = SINGLE},
-    {1000, HOLDERS, 6, .setup = SINGLE},
+    {4000, HOLDERS, USUAL_LEASE_S, .setup = SINGLE, .may_lose = true},
+    {1000, HOLDERS, 6, .setup = SINGLE, .may_lose = true},
     {500, HOLDERS, USUAL_LEASE_S, .setup = SENTINEL},
     {500, HOLDERS, USUAL_LEASE_S, .setup = CLUSTER},
     {500, HOLDERS, USUAL_LEASE_S, .setup = QUORUM},
@@ -122,6 +124,7 @@ static bool add_own_fleet(struct table *table)
 
 bool settings_read(int argc, char **argv, struct table *table, int *status)
 {
+    memset(&given, 0, sizeof given);
     if (!read_options(argc, argv, options, usage, status)) {
         return false;
     }
