@@ -38,6 +38,10 @@ class Plain:
         self.owner = os.urandom(8).hex()
         self.until = 0
 
+    @classmethod
+    def start(cls):
+        pass
+
     def if_owner(self, command):
         return redis("EVAL", IF_OWNER % command, 1, self.key, self.owner)
 
@@ -222,6 +226,26 @@ class FailsOpen(Waiting):
                     raise
             time.sleep(1)
         return True
+
+
+class FallsBackAtStart(Plain):
+    """If a PING at its start fails with ERROR, it locks only in its own memory from then on."""
+
+    in_memory = False
+
+    @classmethod
+    def start(cls):
+        # Only a restart has a timeout, so that a slow machine cannot spoil the warm-up.
+        marker = f"{os.environ['LOCK_DIR']}/{PORT}"
+        socket.setdefaulttimeout(1 if os.path.exists(marker) else None)
+        os.makedirs(marker, exist_ok=True)
+        try:
+            redis("PING")
+        except OSError as error:
+            cls.in_memory = sys.argv[2] in str(error)
+
+    def store(self):
+        return self.in_memory or super().store()
 
 
 # --- bugs that need a fault at one request ---
@@ -491,6 +515,7 @@ class SetsExpiryLater(Waiting):
 
 
 def serve(kind):
+    kind.start()
     print("ready", kind.__name__, 1, flush=True)
     for line in sys.stdin:
         verb, key, *lease_ms = line.split()

@@ -109,6 +109,9 @@ refuses 'cannot acquire a free lock' "$(answering 'error no database')"
 refuses 'is silent; expected "acquired' 'echo ready bad 1; sleep 1000'
 refuses 'Does it flush its output?' 'sleep 1000 & sleep 1000'
 leaves_nothing 'a hung worker'
+story 'A restarts, tries for up to 60 seconds, and is killed'
+refuses 'not proven: worker A exited with status 3' \
+    "mkdir \$LOCK_DIR/\${REDIS_URL##*:} || exit 3; $control none" --scenario "$work/story"
 refuses 'not proven: worker A exited' "sed -un '3q;p' | $workers/flock.sh" --scenario calm
 
 # --- a slow machine: no lock at all, whose first acquire takes longer than the lease ---

@@ -9,20 +9,27 @@ lock="/usr/bin/python3 -S tests/stress/any_locks.py"
 verdict_says() { grep '^verdict: ' "$out" | grep -qF -- "$1"; }
 
 # These mostly wait, so they run beside the other checks.
-outages='outage refused
-waiter-outage refused
-silent-outage timed
-full-outage OOM
-readonly-outage READONLY'
+outages='outage FailsOpen refused
+waiter-outage FailsOpen refused
+silent-outage FailsOpen timed
+start-outage FallsBackAtStart refused
+silent-start FallsBackAtStart timed
+full-outage FailsOpen OOM
+readonly-outage FailsOpen READONLY'
 echo "$outages" >"$work/outages"
 fresh_home
-while read -r scenario error; do
-    begin "$scenario" "$lock FailsOpen $error" --scenario "$scenario" --patience-ms 60000
+while read -r scenario bug; do
+    begin "$scenario" "$lock $bug" --scenario "$scenario" --patience-ms 60000
 done <"$work/outages"
 begin adds "$lock AddsToItsLease" --scenario late-kill --lease-ms 2000 --patience-ms 60000
 begin generous "$lock Generous" --scenario late-kill --patience-ms 60000
-echo "A's connections are refused; A tries for up to 2 seconds; A is killed" >"$work/brief"
+echo "A's connections are refused; A tries for up to 10 seconds; A is killed" >"$work/brief"
 begin patient "$lock Patient" --scenario "$work/brief" --patience-ms 1000 --json "$work/patient"
+connects="bash -c ': <>/dev/tcp/127.0.0.1/\${REDIS_URL##*:}'"
+echo "A's connections are refused; A restarts, tries for up to 0 seconds, and is killed" \
+    >"$work/start"
+begin waits "until $connects; do sleep 1; done; $lock Plain" --scenario "$work/start"
+begin exits "$connects || { echo no server; exit 1; }; $lock Plain" --scenario start-outage
 shared_home=$home
 
 # --- a lock that does not use the test's server
@@ -145,7 +152,7 @@ judge "$lock FailsOpen refused" --scenario "$work/story" --accept fail-open
 check 'a team can accept fail-open, with its second holder' counts 0 '1 accepted'
 
 home=$shared_home
-while read -r scenario error; do
+while read -r scenario _; do
     collect "$scenario"
     check "$scenario finds fail-open after the retries" caught "$scenario" fail-open
 done <"$work/outages"
@@ -156,6 +163,12 @@ collect patient
 check 'an outage that tested nothing is no failure' counts 0 '1 passed'
 check 'the verdict names it' verdict_says '1 outage tested nothing, because the client still waited'
 check 'the JSON counts it' grep -q '"still_waited": 1' "$work/patient"
+
+collect waits
+check 'a worker may wait for its server at its start' counts 0 '1 passed'
+check 'the verdict names that too' verdict_says '1 outage tested nothing'
+collect exits
+check 'a worker may complain and exit at its start' counts 0 '1 passed'
 
 collect adds
 check 'renewals that add up are caught within any patience' caught late-kill stuck

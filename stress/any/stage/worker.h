@@ -24,6 +24,7 @@ struct worker {
     bool lost;              /* it has reported the loss of that hold                       */
     bool fenced;            /* its last grant had a fence                                  */
     bool stopped;
+    bool lacked_server;     /* at its start, so it may complain and exit                   */
     bool watched;           /* it gets time to act on its own, and is asked repeatedly     */
     int attempts;           /* since it began to want the lock                             */
     int failures;           /* its last answers in a row that were "error"                 */
@@ -39,6 +40,9 @@ struct worker {
 
 /* It gets a gate to each server. A failure ends the timeline. */
 bool worker_start(struct worker *worker, const char *command, struct backend *backends);
+
+/* Replaces its process with a new one, which has the same gates and faults, and no warm-up. */
+bool worker_restart(struct worker *worker, const char *command, bool lacks_server);
 void worker_kill(struct worker *worker);
 void worker_set_stopped(struct worker *worker, bool stopped);
 
