@@ -274,6 +274,14 @@ TEST(a_second_holder_shows_that_a_claim_in_an_outage_had_no_grant)
           EXPIRES(1000), STORES(1010, B));
 }
 
+TEST(on_a_quorum_only_a_majority_can_have_granted_such_a_claim)
+{
+    FINDS_ON(3, "fail-open", ASKS(0, A), SETS(1, A, 1), GOES_ON(5, A, 2), B_STORES_TWO);
+    FINDS_ON(3, "overlap", ASKS(0, A), SETS(1, A, 1), GETS(5, A), B_STORES_TWO);
+    FINDS_ON(3, "overlap", ASKS(0, A), SETS(1, A, 0), SETS(1, A, 1), GOES_ON(5, A, 2),
+             B_STORES_TWO);
+}
+
 TEST(such_a_claim_causes_no_finding_of_another_kind)
 {
     FINDS("fail-open", B_GOES_ON_UNNOTICED, CLAIMS(60, C), FREES(70, C), STORES(2000, A),

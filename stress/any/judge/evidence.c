@@ -254,14 +254,15 @@ static bool may_have_heard_grant(const struct timeline *timeline, const struct e
                                  const char *lock_key)
 {
     const struct event *call = open_call(timeline, claim);
+    server_set granted = 0;
     for (const struct event *each = first_call_for(timeline, claim); each < claim; each++) {
         bool stores_lock = stores(each) && (lock_key == NULL || strcmp(each->key, lock_key) == 0);
         if (stores_lock && each->sent <= claim->heard && !is_gone_before(each, call) &&
             (each->worker == claim->worker || errand_of(timeline, each) != ERRAND_ACQUIRE)) {
-            return true;
+            granted |= 1U << each->server;
         }
     }
-    return false;
+    return size_of(granted) >= majority_of(timeline->servers);
 }
 
 /* A re-entry is to blame only if its key has expired, or its own worker has removed it. */
