@@ -5,15 +5,18 @@
         save(order, lock.fence)
 """
 from ._errors import Busy, Closed, Error, Lost, Unreachable
+from ._info import Info
 from ._lock import Lock
 from ._locks import Locks
 from ._mutex import Mutex
 from ._native import SHARED
 from ._native import VERSION as _VERSION
 
-__all__ = ["SHARED", "Busy", "Closed", "Error", "Lock", "Locks", "Lost", "Mutex", "Unreachable"]
+__all__ = [
+    "SHARED", "Busy", "Closed", "Error", "Info", "Lock", "Locks", "Lost", "Mutex", "Unreachable",
+]
 __version__ = f"{_VERSION // 10000}.{_VERSION // 100 % 100}.{_VERSION % 100}"
 
 # Tracebacks and pickles get the public names.
-for _class in Busy, Closed, Error, Lock, Locks, Lost, Mutex, Unreachable:
+for _class in Busy, Closed, Error, Info, Lock, Locks, Lost, Mutex, Unreachable:
     _class.__module__ = __name__

@@ -10,6 +10,7 @@ from typing import TypeVar
 
 from ._arguments import encode_key, flag, make_request, wrong_type
 from ._errors import Closed, Error
+from ._info import Info, read_info
 from ._lock import Lock, PendingLock
 from ._mutex import Mutex
 from ._native import Factory, Handle, process_number, read_password
@@ -101,15 +102,27 @@ class Locks:
 
     def locked(self, key: str | bytes) -> bool:
         """Asks the server whether any client holds the lock."""
-        handle = self._inspect(key)
+        handle = self._start_inspect(key, "locked")
         wait_for(handle)
         return handle.result()[0]
 
     async def locked_async(self, key: str | bytes) -> bool:
         """As locked(), for asyncio."""
-        handle = self._inspect(key)
+        handle = self._start_inspect(key, "locked")
         await wait_for_async(handle)
         return handle.result()[0]
+
+    def inspect(self, key: str | bytes) -> Info | None:
+        """Asks the server who holds the lock. Returns None if the lock is free."""
+        handle = self._start_inspect(key, "inspect")
+        wait_for(handle)
+        return read_info(handle)
+
+    async def inspect_async(self, key: str | bytes) -> Info | None:
+        """As inspect(), for asyncio."""
+        handle = self._start_inspect(key, "inspect")
+        await wait_for_async(handle)
+        return read_info(handle)
 
     def close(self) -> None:
         """Ends all waits, and releases all locks. The program's exit does that too."""
@@ -134,9 +147,9 @@ class Locks:
                                    tls_insecure=self._tls_insecure, no_scripts=self._no_scripts)
         return create, (self._url(),)
 
-    def _inspect(self, key: str | bytes) -> Handle:
+    def _start_inspect(self, key: str | bytes, method: str) -> Handle:
         if self._no_scripts:
-            raise Error("locked() needs scripts, so it does not work with no_scripts.")
+            raise Error(f"{method}() needs scripts, so it does not work with no_scripts.")
 
         handle = Handle(self._factory())
         handle.inspect(encode_key(key))

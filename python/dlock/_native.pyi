@@ -43,6 +43,8 @@ class Handle:
     def notify_through(self, pipe: Pipe, /) -> None: ...
     def result(self) -> tuple[bool, int, int]:
         """Returns the answer, fence and seat of a call that is done, or raises its error."""
+    def info(self) -> tuple[str, int, int, int, int]:
+        """After the result of an inspect: the label, holders, waiters, fence and remaining_ms."""
     def outage(self) -> str | None:
         """Why the last attempt of a pending acquire has reached no server."""
     def is_done(self) -> bool: ...

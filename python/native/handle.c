@@ -267,6 +267,13 @@ static PyObject *handle_result(PyObject *object, PyObject *Py_UNUSED(arguments))
                          (int)self->seat);
 }
 
+static PyObject *handle_info(PyObject *object, PyObject *Py_UNUSED(arguments))
+{
+    const dlock_info *info = &((struct handle *)object)->info;
+    return Py_BuildValue("sLLKL", info->label, (long long)info->holders, (long long)info->waiters,
+                         (unsigned long long)info->fence, (long long)info->remaining_ms);
+}
+
 /* ----------------------------------------------------------------------------------- the object */
 
 static PyObject *handle_needs_release(PyObject *object, PyObject *Py_UNUSED(arguments))
@@ -359,6 +366,7 @@ static PyMethodDef methods[] = {
     {"wait", handle_wait, METH_O, NULL},
     {"notify_through", handle_notify_through, METH_O, NULL},
     {"result", handle_result, METH_NOARGS, NULL},
+    {"info", handle_info, METH_NOARGS, NULL},
     {"outage", handle_outage, METH_NOARGS, NULL},
     {"is_done", handle_is_done, METH_NOARGS, NULL},
     {"needs_release", handle_needs_release, METH_NOARGS, NULL},

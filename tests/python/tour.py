@@ -14,6 +14,7 @@ seats = locks.lock("seats", holders=2, wait=60)
 
 with locks.acquire(b"k\0y", label="tour", keep=0.001) as lock:
     assert lock.fence > 0 and locks.locked(b"k\0y")
+    assert getattr(locks.inspect(b"k\0y"), "label") == "tour"
     with contextlib.suppress(dlock.Busy), locks.acquire(b"k\0y"):
         raise AssertionError
 

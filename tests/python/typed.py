@@ -15,3 +15,11 @@ async def fences(locks: dlock.Locks) -> list[int]:
     with locks.acquire("a") as a, locks.lock("b") as b:
         async with locks.acquire_async("c") as c, locks.lock("d") as d:
             return [a.fence, b.fence, c.fence, d.fence, (await locks.acquire_async("e")).fence]
+
+
+async def labels(locks: dlock.Locks) -> list[str | None]:
+    locks.inspect("key").label  # type: ignore[union-attr]
+    infos = [locks.inspect("key"), await locks.inspect_async(b"key")]
+    if infos[0] is not None:
+        infos[0].fence = 0  # type: ignore[misc]
+    return [info.label for info in infos if info is not None]
