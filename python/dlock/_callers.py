@@ -1,7 +1,8 @@
-"""Who calls a Mutex: a thread, task or greenlet, or a generator, which can move between those."""
+"""Who acquires a lock: a thread, task or greenlet, or a generator, which can move between those."""
 from __future__ import annotations
 
 import threading
+import weakref
 from collections.abc import Iterator
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
 from types import FrameType
@@ -14,14 +15,15 @@ FrameId = tuple[int, int]
 
 _CONTEXT_METHODS = {"__enter__", "__exit__", "__aenter__", "__aexit__"}
 
+_per_thread = threading.local()
+
 
 def frame_id(frame: FrameType | None) -> FrameId:
     """A caller in C may have no frame."""
     return id(frame), id(frame and frame.f_code)
 
 
-def running() -> object:
-    """The running task, greenlet or thread."""
+def _task_or_greenlet() -> object:
     task = running_loop() and loaded("asyncio", "current_task")()
     if task:
         return task
@@ -29,7 +31,30 @@ def running() -> object:
     current_greenlet = loaded("greenlet", "getcurrent")
     if current_greenlet and current_greenlet().parent is not None:
         return current_greenlet()
-    return threading.current_thread()
+    return None
+
+
+def running() -> object:
+    """The running task, greenlet or thread."""
+    runner = _task_or_greenlet()
+    return threading.current_thread() if runner is None else runner
+
+
+class Caller:
+    """The thread that creates this object, and its running task or greenlet."""
+
+    def __init__(self) -> None:
+        self._thread = vars(_per_thread)  # unlike a thread's id, no later thread gets this dict
+        runner = _task_or_greenlet()
+        self._runner = None if runner is None else weakref.ref(runner)
+        self.is_task = running_loop() is not None
+
+    def stops(self, other: Caller, blocks_thread: bool) -> bool:
+        """Does a wait of this caller keep the other caller from running?"""
+        if other._thread is not self._thread:
+            return False
+        other_runs_our_loop = self.is_task and not other.is_task and other._runner is None
+        return blocks_thread or other_runs_our_loop or other._runner == self._runner
 
 
 def may_be_in_pool(runner: object) -> bool:

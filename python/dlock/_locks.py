@@ -5,7 +5,7 @@ import atexit
 import functools
 import os
 import weakref
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 from ._arguments import encode_key, flag, make_request, wrong_type
@@ -173,6 +173,12 @@ class Locks:
                 factory.close()
                 self._factories.pop(process, None)
 
+    def _held_in_process(self, key: bytes) -> list[Lock]:
+        """Also finds the locks of other objects with the same URL."""
+        same_url = [locks for locks in _alive(_all_locks) if locks._url() == self._url()]
+        return [lock for locks in same_url for lock in _alive(locks._granted)
+                if lock._request.key == key and lock.held]
+
     def _log_losses(self) -> None:
         """There may be no release to report them."""
         _for_each(self._granted, Lock._log_loss)
@@ -181,11 +187,16 @@ class Locks:
 _all_locks: set[weakref.ref[Locks]] = set()
 
 
-def _for_each(references: set[weakref.ref[_Item]], action: Callable[[_Item], None]) -> None:
+def _alive(references: set[weakref.ref[_Item]]) -> Iterator[_Item]:
     for reference in references.copy():
         item = reference()
         if item is not None:
-            action(item)
+            yield item
+
+
+def _for_each(references: set[weakref.ref[_Item]], action: Callable[[_Item], None]) -> None:
+    for item in _alive(references):
+        action(item)
 
 
 # The extension releases the locks later, when no Python code can run under them.

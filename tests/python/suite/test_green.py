@@ -1,13 +1,15 @@
 """gevent and eventlet, each in a process of its own."""
 import pytest
 
-
-@pytest.mark.parametrize("first", [
+SET_UPS = [
     "import gevent as green",
     "import gevent as green, gevent.monkey; gevent.monkey.patch_all()",
     "import eventlet as green",
     "import eventlet as green; green.monkey_patch()",
-])
+]
+
+
+@pytest.mark.parametrize("first", SET_UPS)
 def test_greenlets_take_turns_and_time_out(server, first):
     server.run(first=first, code="""
         import contextlib, resource
@@ -61,3 +63,25 @@ def test_an_exit_in_a_signal_handler_releases_a_kept_lock(server):
                 gevent.sleep(PATIENCE)
             assert server("del", "key") == "0", install
     """)
+
+
+@pytest.mark.parametrize("first", SET_UPS[:2])
+def test_only_a_greenlet_that_waits_for_itself_is_logged(server, first):
+    errors = server.run(first=first, code="""
+        dlock._long_waits.QUIET, dlock._waiting._TICK = 0, 0.01
+
+        def wait_twice(key):
+            with locks.lock(key), locks.lock(key):
+                pass
+
+        with locks.acquire("other"):
+            green.spawn(wait_twice, "other")
+            green.spawn(wait_twice, "key")
+            while server.waiters() == 0 or server("exists", "{other}:queue") == "0":
+                green.sleep(0.01)
+            green.sleep(0.1)
+            green.sleep(0.1)  # a second turn of the hub, after the timers of both waits
+            os._exit(0)
+    """)
+    [line] = errors.splitlines()
+    assert "'key'" in line and "not reentrant" in line
