@@ -5,6 +5,7 @@
         save(order, lock.fence)
 """
 from ._errors import Busy, Closed, Error, Lost, Unreachable
+from ._group import LockGroup
 from ._info import Info
 from ._lock import Lock
 from ._locks import Locks
@@ -13,10 +14,11 @@ from ._native import SHARED
 from ._native import VERSION as _VERSION
 
 __all__ = [
-    "SHARED", "Busy", "Closed", "Error", "Info", "Lock", "Locks", "Lost", "Mutex", "Unreachable",
+    "SHARED", "Busy", "Closed", "Error", "Info", "Lock", "LockGroup", "Locks", "Lost", "Mutex",
+    "Unreachable",
 ]
 __version__ = f"{_VERSION // 10000}.{_VERSION // 100 % 100}.{_VERSION % 100}"
 
 # Tracebacks and pickles get the public names.
-for _class in Busy, Closed, Error, Info, Lock, Locks, Lost, Mutex, Unreachable:
+for _class in Busy, Closed, Error, Info, Lock, LockGroup, Locks, Lost, Mutex, Unreachable:
     _class.__module__ = __name__

@@ -2,11 +2,13 @@
 from __future__ import annotations
 
 import inspect
+import itertools
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, NamedTuple
 
-from ._native import HOLDERS_MAX, KEY_MAX, LABEL_MAX, SHARED
+from ._errors import key_text
+from ._native import HOLDERS_MAX, KEY_MAX, KEYS_MAX, LABEL_MAX, SHARED
 
 if TYPE_CHECKING:
     from ._lock import Lock
@@ -44,6 +46,22 @@ def encode_key(key: str | bytes) -> bytes:
         raise wrong_type("key", "str or bytes", key)
     if not 1 <= len(encoded) <= KEY_MAX:
         raise ValueError(f"key must have 1 to {KEY_MAX} bytes, not {len(encoded)}.")
+    return encoded
+
+
+def encode_keys(keys: Iterable[str | bytes]) -> list[bytes]:
+    """A str is iterable too, and would lock each of its characters."""
+    if isinstance(keys, (str, bytes, bytearray)) or not isinstance(keys, Iterable):
+        raise wrong_type("keys", "a list or another iterable of keys", keys)
+
+    encoded = [encode_key(key) for key in itertools.islice(keys, KEYS_MAX + 1)]
+    if not 1 <= len(encoded) <= KEYS_MAX:
+        raise ValueError(f"keys must have 1 to {KEYS_MAX} keys.")
+
+    ordered = sorted(encoded)
+    for key, following in zip(ordered, ordered[1:]):
+        if key == following:
+            raise ValueError(f"keys has {key_text(key)} twice, so the call would wait for itself.")
     return encoded
 
 

@@ -26,11 +26,12 @@ class Closed(Error):
     """Locks.close() was called before or during this call."""
 
 
+TIMEOUT = 2
 LOST = 4
 
 # By enum dlock_code.
 _EXCEPTIONS: dict[int, type[Exception]] = {
-    1: Busy, 2: Busy, 3: Closed, LOST: Lost, 5: Unreachable, 8: MemoryError, 9: ValueError,
+    1: Busy, TIMEOUT: Busy, 3: Closed, LOST: Lost, 5: Unreachable, 8: MemoryError, 9: ValueError,
 }
 
 # The library's texts use the names of C and of the command.

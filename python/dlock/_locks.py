@@ -5,13 +5,15 @@ import atexit
 import functools
 import os
 import weakref
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
-from ._arguments import encode_key, flag, make_request, wrong_type
+from ._arguments import encode_key, encode_keys, flag, make_request, wrong_type
 from ._errors import Closed, Error
+from ._group import LockGroup
+from ._holding import Pending
 from ._info import Info, read_info
-from ._lock import Lock, PendingLock
+from ._lock import Lock
 from ._mutex import Mutex
 from ._native import Factory, Handle, process_number, read_password
 from ._waiting import wait_for, wait_for_async
@@ -80,11 +82,35 @@ class Locks:
         self, key: str | bytes, *, wait: float = 0, lease: float = 30, holders: int = 1,
         label: str | None = None, max_hold: float | None = None, keep: float | None = None,
         on_lost: Callable[[Lock], object] | None = None,
-    ) -> PendingLock:
+    ) -> Pending[Lock]:
         """As acquire(), for `async with` or `await`. `on_lost` runs in the event loop."""
         request = make_request(key, wait, lease, holders, label, max_hold, keep, on_lost,
                                self._no_scripts)
-        return PendingLock(Lock(self, request))
+        return Pending(Lock(self, request))
+
+    def acquire_all(
+        self, keys: Iterable[str | bytes], *, wait: float = 0, lease: float = 30, holders: int = 1,
+        label: str | None = None, max_hold: float | None = None,
+        on_lost: Callable[[Lock], object] | None = None,
+    ) -> LockGroup:
+        """Acquires all keys or none. It cannot deadlock with another such call, in Python or C.
+
+        `wait` limits the whole call. The other arguments apply to each key, as in acquire()."""
+        encoded = encode_keys(keys)
+        request = make_request(encoded[0], wait, lease, holders, label, max_hold, None, on_lost,
+                               self._no_scripts)
+        return LockGroup(self, encoded, request)._acquire()
+
+    def acquire_all_async(
+        self, keys: Iterable[str | bytes], *, wait: float = 0, lease: float = 30, holders: int = 1,
+        label: str | None = None, max_hold: float | None = None,
+        on_lost: Callable[[Lock], object] | None = None,
+    ) -> Pending[LockGroup]:
+        """As acquire_all(), for `async with` or `await`. `on_lost` runs in the event loop."""
+        encoded = encode_keys(keys)
+        request = make_request(encoded[0], wait, lease, holders, label, max_hold, None, on_lost,
+                               self._no_scripts)
+        return Pending(LockGroup(self, encoded, request))
 
     def lock(
         self, key: str | bytes, *, wait: float = _DEFAULT_WAIT, lease: float = 30, holders: int = 1,

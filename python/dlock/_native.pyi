@@ -5,11 +5,15 @@ _Self = TypeVar("_Self")
 VERSION: int
 SHARED: int
 KEY_MAX: int
+KEYS_MAX: int
 HOLDERS_MAX: int
 LABEL_MAX: int
 
 def process_number() -> int:
     """Changes with each fork, like the process id, but needs no system call."""
+
+def clock_ms() -> int:
+    """The clock of the library. A test that freezes Python's clocks does not stop it."""
 
 def read_password(path: bytes, /) -> bytes: ...
 
@@ -56,7 +60,8 @@ class Handle:
 
 class Block:
     def __enter__(self: _Self) -> _Self:
-        """Raises RuntimeError unless self._handle.needs_release()."""
+        """Raises RuntimeError unless self._handle.needs_release(). If the attribute _handle raises,
+        it calls self._abandon()."""
     def _acquire_and_enter(self) -> object:
         """Calls self._acquire(self._hold_for_block()), and self._abandon(hold) if that raises."""
     def __exit__(self, kind: object, end: BaseException | None, traceback: object, /) -> None:

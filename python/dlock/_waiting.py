@@ -8,9 +8,11 @@ import functools
 import sys
 import weakref
 from collections.abc import Callable
-from typing import Any
+from typing import Any, TypeVar, cast
 
-from ._native import Handle, Pipe, process_number
+from ._native import Handle, Pipe, clock_ms, process_number
+
+_Kind = TypeVar("_Kind", bound="_Waiters")
 
 _TICK = 1  # in seconds
 
@@ -24,12 +26,12 @@ class _Waiters:
         self._calls: dict[int, tuple[Handle, Callable[[], object]]] = {}
 
     @classmethod
-    def of(cls, loop: object) -> _Waiters:
+    def of(cls: type[_Kind], loop: object) -> _Kind:
         key = process_number(), id(loop)
         waiters = _by_loop.get(key)
         if waiters is None:
             waiters = _by_loop[key] = cls(loop)
-        return waiters
+        return cast(_Kind, waiters)
 
     def add(self, handle: Handle, wake: Callable[[], object]) -> None:
         """`wake` may run more than once."""
@@ -60,15 +62,20 @@ _by_loop: weakref.WeakValueDictionary[tuple[int, int], _Waiters] = weakref.WeakV
 class _Tasks(_Waiters):
     def __init__(self, loop: Any) -> None:
         super().__init__(loop)
+        self.on_close: dict[int, Callable[[], None]] = {}  # by the id of a handle
 
         # asyncio has no hook for the end of a loop, but a loop drops its readers when it closes.
         reader = functools.partial(self._wake_finished)
         loop.add_reader(self._pipe.fileno(), reader)
-        calls = self._calls
-        self._reader = weakref.ref(reader, lambda _: _abandon_all(calls))
+        calls, on_close = self._calls, self.on_close
+        self._reader = weakref.ref(reader, lambda _: _abandon_all(calls, on_close))
 
 
-def _abandon_all(calls: dict[int, tuple[Handle, Callable[[], object]]]) -> None:
+def _abandon_all(
+    calls: dict[int, tuple[Handle, Callable[[], object]]], on_close: dict[int, Callable[[], None]]
+) -> None:
+    for function in list(on_close.values()):
+        function()
     for handle, _ in list(calls.values()):
         handle.abandon()
 
@@ -164,25 +171,40 @@ def may_block() -> bool:
     return _green_hub() is None
 
 
+def _pause(tick: Callable[[], None] | None, until: int | None) -> float | None:
+    """For how many seconds a greenlet or task may sleep. None = until the call is done."""
+    if until is None:
+        return _TICK if tick else None
+    return min(max(until - clock_ms(), 1) / 1000, _TICK)
+
+
+def _has_come(until: int | None) -> bool:
+    return until is not None and clock_ms() >= until
+
+
 def _wait_in_greenlet(
-    handle: Handle, waiters: _Waiters, semaphore: Any, tick: Callable[[], None] | None
+    handle: Handle, waiters: _Waiters, semaphore: Any, tick: Callable[[], None] | None,
+    until: int | None = None,
 ) -> None:
     try:
         waiters.add(handle, semaphore.release)
-        while not semaphore.acquire(timeout=_TICK if tick else None):
+        while not semaphore.acquire(timeout=_pause(tick, until)) and not _has_come(until):
             if tick:
                 tick()
     finally:
         waiters.remove(handle)
 
 
-def wait_for(handle: Handle, tick: Callable[[], None] | None = None) -> None:
-    """Meanwhile it calls `tick` at least once a second."""
+def wait_for(
+    handle: Handle, tick: Callable[[], None] | None = None, until: int | None = None
+) -> None:
+    """Meanwhile it calls `tick` at least once a second. Soon after `until`, by clock_ms(), it
+    returns even if the call is not done."""
     green = _green_waiters()
     if green:
-        return _wait_in_greenlet(handle, *green, tick)
+        return _wait_in_greenlet(handle, *green, tick, until)
 
-    while not handle.wait(True):
+    while not handle.wait(True) and not _has_come(until):
         if tick:
             tick()
 
@@ -197,7 +219,11 @@ def sleep_until_done(handle: Handle) -> None:
         pass
 
 
-async def wait_for_async(handle: Handle, tick: Callable[[], None] | None = None) -> None:
+async def wait_for_async(
+    handle: Handle, tick: Callable[[], None] | None = None, until: int | None = None,
+    on_close: Callable[[], None] | None = None,
+) -> None:
+    """If the event loop is closed meanwhile, it calls `on_close`, and abandons the handle."""
     import asyncio  # is slow to import, and many programs do not need it
 
     loop = asyncio.get_running_loop()
@@ -206,14 +232,19 @@ async def wait_for_async(handle: Handle, tick: Callable[[], None] | None = None)
     timer = None
     try:
         waiters.add(handle, woken.set)
+        if on_close:
+            waiters.on_close[id(handle)] = on_close
         while True:
-            timer = loop.call_later(_TICK, woken.set) if tick else None
+            pause = _pause(tick, until)
+            timer = None if pause is None else loop.call_later(pause, woken.set)
             await woken.wait()
-            if tick is None or handle.is_done():
+            if timer is None or handle.is_done() or _has_come(until):
                 return
             woken.clear()
-            tick()
+            if tick:
+                tick()
     finally:
+        waiters.on_close.pop(id(handle), None)
         waiters.remove(handle)
         if timer is not None:
             timer.cancel()

@@ -1,9 +1,27 @@
 #include "block.h"
 
+/* The method gets no argument if `hold` is NULL. */
+static void call_and_keep_exception(PyObject *self, const char *method, PyObject *hold)
+{
+    PyObject *type;
+    PyObject *value;
+    PyObject *traceback;
+    PyErr_Fetch(&type, &value, &traceback);
+
+    PyObject *result = PyObject_CallMethod(self, method, hold != NULL ? "(O)" : NULL, hold);
+    if (result == NULL) {
+        PyErr_WriteUnraisable(self);
+    }
+    Py_XDECREF(result);
+
+    PyErr_Restore(type, value, traceback);
+}
+
 static PyObject *block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 {
     PyObject *handle = PyObject_GetAttrString(self, "_handle");
-    if (handle == NULL) {
+    if (handle == NULL) {   /* a group's is a property, in which a signal's handler can raise */
+        call_and_keep_exception(self, "_abandon", NULL);
         return NULL;
     }
     PyObject *needs_release = PyObject_CallMethod(handle, "needs_release", NULL);
@@ -21,23 +39,6 @@ static PyObject *block_enter(PyObject *self, PyObject *Py_UNUSED(arguments))
 
     Py_INCREF(self);
     return self;
-}
-
-/* The method gets no argument if `hold` is NULL. */
-static void call_and_keep_exception(PyObject *self, const char *method, PyObject *hold)
-{
-    PyObject *type;
-    PyObject *value;
-    PyObject *traceback;
-    PyErr_Fetch(&type, &value, &traceback);
-
-    PyObject *result = PyObject_CallMethod(self, method, hold != NULL ? "(O)" : NULL, hold);
-    if (result == NULL) {
-        PyErr_WriteUnraisable(self);
-    }
-    Py_XDECREF(result);
-
-    PyErr_Restore(type, value, traceback);
 }
 
 /* The first step acquires nothing. It tells _abandon() which hold is meant, because an outer block

@@ -6,6 +6,7 @@
 #include "password.h"
 #include "pipe.h"
 #include "process.h"
+#include "cli/base/command.h"
 
 static bool add_type(PyObject *module, PyType_Spec *spec)
 {
@@ -26,6 +27,7 @@ static int fill(PyObject *module)
                      PyModule_AddIntConstant(module, "VERSION", DLOCK_VERSION) == 0 &&
                      PyModule_AddIntConstant(module, "SHARED", DLOCK_SHARED) == 0 &&
                      PyModule_AddIntConstant(module, "KEY_MAX", DLOCK_KEY_MAX) == 0 &&
+                     PyModule_AddIntConstant(module, "KEYS_MAX", DLOCK_KEYS_MAX) == 0 &&
                      PyModule_AddIntConstant(module, "HOLDERS_MAX", DLOCK_HOLDERS_MAX) == 0 &&
                      PyModule_AddIntConstant(module, "LABEL_MAX", DLOCKI_TOOL_LABEL_MAX) == 0;
     return is_filled ? 0 : -1;
@@ -36,10 +38,16 @@ static PyObject *module_process(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED
     return PyLong_FromLong(process_number());
 }
 
+static PyObject *module_clock(PyObject *Py_UNUSED(module), PyObject *Py_UNUSED(arguments))
+{
+    return PyLong_FromLongLong(clock_ms());
+}
+
 PyMODINIT_FUNC PyInit__native(void)
 {
     static PyMethodDef functions[] = {
         {"process_number", module_process, METH_NOARGS, NULL},
+        {"clock_ms", module_clock, METH_NOARGS, NULL},
         {"read_password", password_read, METH_O, NULL},
         {NULL, NULL, 0, NULL},
     };

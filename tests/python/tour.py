@@ -56,6 +56,9 @@ async def main() -> None:
             break
     async with seats, locks.acquire_async("seats", holders=2, wait=60):
         pass
+    with locks.acquire_all(["b", "a"], wait=60) as both:
+        async with locks.acquire_all_async(["d", "c"], wait=60) as others:
+            assert both.held and others[1].held
 
 
 asyncio.run(main())

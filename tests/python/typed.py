@@ -23,3 +23,11 @@ async def labels(locks: dlock.Locks) -> list[str | None]:
     if infos[0] is not None:
         infos[0].fence = 0  # type: ignore[misc]
     return [info.label for info in infos if info is not None]
+
+
+async def transfer(locks: dlock.Locks, keys: list[str]) -> list[int]:
+    locks.acquire_all(keys, keep=1)  # type: ignore[call-arg]
+    group: dlock.LockGroup = await locks.acquire_all_async(keys)
+    with locks.acquire_all(keys, wait=5) as both:
+        async with locks.acquire_all_async((b"a", "b")) as others:
+            return [both[0].fence, *(lock.fence for lock in others[1:]), len(group)]

@@ -36,6 +36,22 @@ def test_greenlets_take_turns_and_time_out(server, first):
             join(greenlet)
         assert len(fences) == 100 and fences == sorted(set(fences))
 
+        def give_up_all():
+            with green.Timeout(0.1, False), locks.acquire_all(["key", "a"], wait=PATIENCE):
+                raise AssertionError
+
+        def transfer(keys):
+            with locks.acquire_all(keys, wait=PATIENCE) as both:
+                assert locks.inspect(keys[0]).fence == both[0].fence
+
+        with mutex:
+            join(green.spawn(give_up_all))
+            until(lambda: server.waiters() == 0 and not locks.locked("a"))
+            with contextlib.suppress(dlock.Busy):
+                join(green.spawn(locks.acquire_all, ["key", "a"]))
+        for greenlet in [green.spawn(transfer, keys) for keys in [["a", "b"], ["b", "a"]] * 3]:
+            join(greenlet)
+
         losses = []
         with contextlib.suppress(dlock.Lost), locks.acquire("lost", lease=3, on_lost=losses.append):
             server("del", "lost")

@@ -60,6 +60,11 @@ def all_seats(locks):
             stack.enter_context(locks.lock("key", holders=2))
 
 
+def several_keys(locks):
+    with locks.acquire_all(["key", "z"]):
+        locks.acquire_all(["a", "key"], wait=PATIENCE)
+
+
 async def second_mutex_in_a_task(locks):
     async with locks.lock("key"), locks.lock("key"):
         pass
@@ -85,7 +90,7 @@ async def plain_with_beside_a_task(locks):
 
 
 @pytest.mark.parametrize("work", [
-    second_mutex, second_locks_object, reader_that_wants_to_write, all_seats,
+    second_mutex, second_locks_object, reader_that_wants_to_write, all_seats, several_keys,
     second_mutex_in_a_task, loop_inside_the_block, plain_with_around_await,
     plain_with_beside_a_task,
 ])

@@ -1,0 +1,81 @@
+"""What a Lock and a LockGroup share: `with`, `async with`, and an acquire that is yet to run."""
+from __future__ import annotations
+
+import warnings
+from collections.abc import Coroutine, Generator
+from typing import Any, NoReturn, TypeVar
+
+from ._native import Block
+
+_Holding = TypeVar("_Holding", bound="Holding")
+
+
+class Holding(Block):
+    _has_blocked_loop = False
+    _acquired_by = "acquire"  # the method of Locks
+
+    async def __aenter__(self: _Holding) -> _Holding:
+        self.__enter__()
+        if self._has_blocked_loop:
+            self._warn_of_blocking()
+        return self
+
+    async def __aexit__(self, kind: object, end: BaseException | None, traceback: object) -> None:
+        try:
+            if isinstance(end, GeneratorExit):  # a coroutine that is being closed must not await
+                return self._exit(end)
+            await self._exit_async(end)
+        except BaseException:
+            self._abandon()
+            raise
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError(f"A dlock.{type(self).__name__} cannot be copied or pickled: pass its "
+                        "fence, or the Locks.")
+
+    def _warn_of_blocking(self) -> None:
+        method = f"locks.{self._acquired_by}"
+        try:
+            warnings.warn(f"{method}() blocks the event loop, and so the task that holds the "
+                          f"lock: use `async with {method}_async()`.", RuntimeWarning, 3)
+        except BaseException:  # with -W error, no block follows
+            self._abandon()
+            raise
+
+    async def _acquire_async(self: _Holding) -> _Holding:
+        raise NotImplementedError
+
+    def _exit(self, end: BaseException | None) -> None:
+        raise NotImplementedError
+
+    async def _exit_async(self, end: BaseException | None) -> None:
+        raise NotImplementedError
+
+    def _abandon(self) -> None:
+        raise NotImplementedError
+
+
+class Pending(Coroutine[Any, Any, _Holding]):
+    """From acquire_async() or acquire_all_async(), for one `await`, `async with` or task."""
+
+    def __init__(self, lock: _Holding) -> None:
+        self._lock = lock
+        self._acquiring = lock._acquire_async()  # Python warns if this is never awaited
+
+    def send(self, value: Any) -> Any:
+        return self._acquiring.send(value)
+
+    def throw(self, *exception: Any) -> Any:
+        return self._acquiring.throw(*exception)
+
+    def close(self) -> None:
+        self._acquiring.close()
+
+    def __await__(self) -> Generator[Any, None, _Holding]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> _Holding:
+        return await self._acquiring
+
+    async def __aexit__(self, kind: object, end: BaseException | None, traceback: object) -> None:
+        await self._lock.__aexit__(kind, end, traceback)
