@@ -180,8 +180,10 @@ class Gathering:
         started = []
         for key in keys:
             handle = self.by_key[key]._handle
+            if not (handle.is_done() and handle.is_held()):
+                handle.abandon()  # a probe may still be under way
             with contextlib.suppress(Lost):
-                if handle.is_held() and handle.release(0, False):
+                if handle.release(0, False):
                     started.append(handle)
 
         for handle in started:

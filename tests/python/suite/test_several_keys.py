@@ -101,12 +101,22 @@ def test_it_waits_only_with_the_earlier_keys(locks, server, threads, acquire_all
     call.result(PATIENCE).release()
 
 
+def test_it_waits_in_the_order_of_the_bytes(locks, server, threads):
+    with locks.acquire_all([b"\xff", "keys", "key"]):
+        call = threads.submit(locks.acquire_all, [b"\xff", "keys", "key"], **LONG)
+        until(lambda: server.waiters() == 1)
+    call.result(PATIENCE).release()
+
+
 def test_wait_limits_the_whole_call(locks, monkeypatch):
     with locks.acquire("key"):
         gathering, steps = steps_of(locks, [b"a", b"key"], wait_ms=1000_000)
         dlock._waiting.wait_for(*next(steps))
         monkeypatch.setattr(_gathering, "clock_ms", lambda: gathering._ends_at - 50)
-        pytest.raises(dlock.Busy, finish, gathering, steps).match(" 1000000 ms")
+        with pytest.raises(dlock.Busy, match=" 1000000 ms"):
+            for wait in steps:
+                assert gathering.by_key[b"key"]._request.wait_ms <= 50
+                dlock._waiting.wait_for(*wait)
 
 
 @pytest.mark.parametrize("left_ms, error", [(0, dlock.Busy), (10, dlock.Busy),
