@@ -46,10 +46,6 @@ class Gathering:
         self._trip_ms = 0  # the last reply took at most this long
         self._has_reply = False  # to the last attempt
 
-        self._granted_at: dict[bytes, int] = {}
-        self._has_been_stale = False
-        self._spare_hold_ms = 0
-
     def steps(self, blocks_thread: bool) -> Steps:
         """After any exception, call abandon()."""
         self._ends_at = clock_ms() + self._request.wait_ms
@@ -58,6 +54,10 @@ class Gathering:
         except Busy:
             yield from self._release(list(self.by_key))
             raise
+
+        if self._request.max_hold_ms != 0:  # the wait does not use it up
+            for lock in self.by_key.values():
+                lock._handle.limit_hold(self._request.max_hold_ms)
 
     def abandon(self) -> None:
         """The first key goes last, or the next call would get it and have to wait again."""
@@ -71,7 +71,7 @@ class Gathering:
                 yield from self._acquire(busy, blocks_thread)
 
             if len(self.by_key) == len(self._keys):
-                yield from self._release_unfit()
+                yield from self._release_lost()
 
     def _probe(self, keys: list[bytes]) -> Generator[Wait, None, bytes | None]:
         """Returns the first key whose probe has failed. No later key is then held."""
@@ -136,42 +136,25 @@ class Gathering:
             self._note_trip(began_at)
 
     def _start(self, key: bytes, wait_ms: int, blocks_thread: bool) -> Lock:
-        max_hold_ms = self._request.max_hold_ms + self._spare_hold_ms
-        request = self._request._replace(key=key, wait_ms=wait_ms, max_hold_ms=max_hold_ms)
+        request = self._request._replace(key=key, wait_ms=wait_ms, max_hold_ms=0)
         lock = self.by_key[key] = Lock(self._locks, request)
         lock._start_acquire(blocks_thread)
         return lock
 
     def _read(self, key: bytes) -> None:
-        with contextlib.suppress(Lost):  # _release_unfit() finds that lock
+        with contextlib.suppress(Lost):  # _release_lost() finds that lock
             self.by_key[key]._read_grant()
-        self._granted_at[key] = clock_ms()
         self._has_reply = True
 
-    def _release_unfit(self) -> Steps:
-        """Releases the locks that the caller cannot use, so that they are acquired again."""
-        stale = [key for key in self._keys if self._is_stale(key)]
+    def _release_lost(self) -> Steps:
+        """They are then acquired again."""
         lost = [key for key in self._keys if not self.by_key[key].held]
         if lost:
             self._locks._factory()  # raises Closed if that is the cause
             if clock_ms() >= self._ends_at:
                 text = "A lock was lost while the call waited for another key."
                 raise exception_for(TIMEOUT, text, lost[0])
-
-        # If every round waits that long, only a longer max_hold lets the call succeed.
-        if stale and self._has_been_stale:
-            self._spare_hold_ms = 2 * (clock_ms() - min(self._granted_at.values()))
-        self._has_been_stale |= bool(stale)
-        yield from self._release(list({*stale, *lost}))
-
-    def _is_stale(self, key: bytes) -> bool:
-        """max_hold counts from each key's grant, so a wait for a later key uses it up. A lock
-        outlasts its max_hold by two thirds of a lease, which covers a short wait."""
-        can_acquire_again = self._waits and not self._is_cut_short(clock_ms())
-        if self._request.max_hold_ms == 0 or not can_acquire_again:
-            return False
-        spare_ms = self.by_key[key]._request.max_hold_ms - self._request.max_hold_ms
-        return clock_ms() - self._granted_at[key] > spare_ms + self._request.lease_ms // 2
+        yield from self._release(lost)
 
     def _release(self, keys: list[bytes]) -> Steps:
         """After `wait`, it waits only as long as a healthy server takes. The rest goes on in the

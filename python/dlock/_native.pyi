@@ -40,6 +40,8 @@ class Handle:
     def inspect(self, key: bytes, /) -> None: ...
     def release(self, keep_ms: int, may_block: bool, /) -> bool:
         """False: the lock has been released or abandoned before."""
+    def limit_hold(self, max_hold_ms: int, /) -> None:
+        """Ends the renewals of a held lock this long from now."""
     def abandon(self) -> None:
         """Ends the call, and releases the lock in the background."""
     def wait(self, is_brief: bool, /) -> bool:

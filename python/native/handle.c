@@ -297,6 +297,20 @@ static PyObject *handle_is_inherited(PyObject *object, PyObject *Py_UNUSED(argum
     return PyBool_FromLong(factory_is_inherited(((struct handle *)object)->factory));
 }
 
+static PyObject *handle_limit_hold(PyObject *object, PyObject *arguments)
+{
+    struct handle *self = (struct handle *)object;
+    long long max_hold_ms;
+    if (!PyArg_ParseTuple(arguments, "L", &max_hold_ms)) {
+        return NULL;
+    }
+
+    if (is_held(self)) {
+        dlocki_tool_limit_hold(&self->grant.lock, max_hold_ms);
+    }
+    return none();
+}
+
 static PyObject *handle_abandon(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
     abandon((struct handle *)object);
@@ -366,6 +380,7 @@ static PyMethodDef methods[] = {
     {"wait", handle_wait, METH_O, NULL},
     {"notify_through", handle_notify_through, METH_O, NULL},
     {"result", handle_result, METH_NOARGS, NULL},
+    {"limit_hold", handle_limit_hold, METH_VARARGS, NULL},
     {"info", handle_info, METH_NOARGS, NULL},
     {"outage", handle_outage, METH_NOARGS, NULL},
     {"is_done", handle_is_done, METH_NOARGS, NULL},

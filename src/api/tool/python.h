@@ -12,6 +12,23 @@ DLOCK_DEF bool dlocki_tool_release_after_start(dlock_lock *lock, int64_t delay_m
     return dlocki_start(lock, dlocki_held_request(DLOCKI_EVENT_LEAVE, delay_ms), done, user);
 }
 
+DLOCK_DEF void dlocki_tool_limit_hold(dlock_lock *handle, int64_t max_hold_ms)
+{
+    dlocki_record *lock = dlocki_record_lock(handle, NULL);
+    if (lock == NULL) {
+        return;
+    }
+
+    dlock_factory *factory = lock->_factory;
+    int64_t held_ms = factory->kernel->now(factory->context) - lock->_held_since;
+    lock->_options.max_hold_ms = dlocki_plus(held_ms, max_hold_ms);
+    if (lock->_phase == DLOCKI_PHASE_HELD && !dlocki_renews_at(lock, lock->_wake_at)) {
+        lock->_wake_at = DLOCKI_NEVER;
+        dlocki_phase_enter(factory, lock, DLOCKI_PHASE_HELD);
+    }
+    dlocki_factory_unlock(factory);
+}
+
 DLOCK_DEF void dlocki_tool_close_descriptors(dlock_factory *factory)
 {
     dlocki_waker_close(factory, &factory->waker);

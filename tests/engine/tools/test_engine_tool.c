@@ -62,6 +62,25 @@ TEST(a_release_after_need_not_block)
     crowd_close(crowd);
 }
 
+/* The shorter limit ends before the renewal that is already planned. */
+TEST(a_limit_of_the_hold_counts_from_now)
+{
+    enum { TERM = 3000 };
+    for (int64_t limit_ms = 1; limit_ms <= 1 + 2 * TERM; limit_ms += 2 * TERM) {
+        struct crowd *crowd = crowd_begin(1, LATENCY);
+        const dlock_options renewed = {.expiry_ms = TERM, .auto_renew = true};
+        struct call *holder = crowd_take(crowd, 0, "k", &renewed);
+        crowd_run(crowd, 5 * TERM + TERM / 6);
+
+        dlocki_tool_limit_hold(&holder->lock, limit_ms);
+        crowd_run(crowd, limit_ms + TERM / 2);
+        assert_true(dlock_is_acquired(&holder->lock));
+        crowd_run(crowd, TERM / 2);
+        assert_false(dlock_is_acquired(&holder->lock));
+        crowd_close(crowd);
+    }
+}
+
 TEST(descriptors_are_reopened_only_once)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);

@@ -16,6 +16,7 @@ from support import PATIENCE, until
 from test_interrupts import Alarm, at_each_bytecode
 
 LONG = {"wait": math.inf, "lease": 1000}
+EXPIRY = "local t = redis.call('time') return t[1] * 1000 + t[2] / 1000 + redis.call('pttl', 'a')"
 
 
 @pytest.fixture(params=["thread", "task"])
@@ -164,31 +165,23 @@ def waiting_lock(key):
             frame = frame.f_back
 
 
-def test_a_wait_does_not_use_up_max_hold(locks, monkeypatch):
-    """The lease is 1000 s. A grant that completes the set seems to come after `clock_step_ms`."""
-    def spare_ms(clock_step_ms, rounds):
-        now = [_gathering.clock_ms()]
-        request = dlock._arguments.Request(b"", 2**40, 1000_000, 1, None, max_hold_ms=5000_000)
-        gathering = _gathering.Gathering(locks, [b"a", b"b"], request)
-        first_locks = []
-        with monkeypatch.context() as patch:
-            patch.setattr(_gathering, "clock_ms", lambda: now[0])
-            for wait in gathering.steps(False):
-                dlock._waiting.wait_for(*wait)
-                first = gathering.by_key.get(b"a")
-                if first is not None and first not in first_locks:
-                    first_locks.append(first)
-                if len(gathering.by_key) == 2 and wait.handle.is_held() and rounds > 0:
-                    now[0] += clock_step_ms
-                    rounds -= 1
-        spare = [lock._request.max_hold_ms - 5000_000 for lock in gathering.by_key.values()]
-        fences = [lock.fence for lock in first_locks]
-        dlock._steps.run(gathering._release([b"a", b"b"]), gathering.abandon)
-        return len(fences), max(spare)
+def test_max_hold_counts_from_the_end_of_the_call(locks, server):
+    """The first key is renewed during the wait, although that takes longer than max_hold."""
+    rival = locks.acquire("b", lease=1000)
+    request = dlock._arguments.Request(b"", 1000 * PATIENCE, 2000, 1, None, max_hold_ms=100)
+    gathering = _gathering.Gathering(locks, [b"a", b"b"], request)
+    steps = gathering.steps(False)
+    dlock._waiting.wait_for(*next(steps))
 
-    assert spare_ms(400_000, 1) == (1, 0)
-    assert spare_ms(600_000, 1) == (2, 0)
-    assert spare_ms(600_000, 99) == (3, 1200_000)
+    def expiry():
+        return int(server("eval", EXPIRY, "0"))
+
+    first = expiry()
+    until(lambda: server("exists", "a") == "1" and expiry() > first + 500)
+    rival.release()
+    dlock._steps.run(steps, gathering.abandon)
+    until(lambda: stored(server) == [])
+    gathering.abandon()
 
 
 def test_two_calls_that_do_not_wait_do_not_both_fail(locks, server):
