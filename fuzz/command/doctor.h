@@ -73,16 +73,38 @@ static inline void patient_memory(struct patient *patient)
     patient_expect(patient, "memory", most > 0 && used == 91 ? LEVEL_WARNING : NO_FINDING, "91 of");
 }
 
+/* Returns whether each write reaches the disk. `loss` gets the words for a crash of the host. */
+static inline bool patient_fsync(struct patient *patient, const char **loss)
+{
+    const char *policy = DICE_WORD("always", "always", "everysec", "no", "");
+    const char *skips = DICE_WORD("no", "yes", "");
+    if (policy[0] == 0) {
+        *loss = "unknown";
+        return false;
+    }
+
+    draft_add(&patient->replies, "\n@appendfsync\nappendfsync\n%s", policy);
+    if (skips[0] != 0) {
+        draft_add(&patient->replies, "\n@no-appendfsync-on-rewrite\nname\n%s", skips);
+    }
+    if (policy[0] == 'n' || skips[0] == 'y') {
+        *loss = "30 s";
+        return false;
+    }
+    *loss = policy[0] == 'a' ? "loses no lock" : "last second";
+    return policy[0] == 'a';
+}
+
 static inline void patient_persistence(struct patient *patient)
 {
     const bool appends = dice_one_in(2);
-    const bool is_synced = dice_one_in(2);
+    const char *loss;
+    const bool is_synced = patient_fsync(patient, &loss);
     const bool has_file = dice_one_in(2);
     const bool is_unsaved = dice_one_in(2);
     const int rewrites = dice(2);
     draft_add(&patient->info, "aof_enabled:%d\r\naof_rewrites:%d\r\nconfig_file:%s\r\n", appends,
               rewrites, has_file ? "f" : "");
-    draft_add(&patient->replies, "\n@appendfsync\nappendfsync\n%s", is_synced ? "always" : "no");
     draft_add(&patient->replies,
               "\n@commandstats\ncmdstat_config|get:calls=1\r\n"
               "cmdstat_config|set:calls=%d,failed_calls=1",
@@ -90,12 +112,16 @@ static inline void patient_persistence(struct patient *patient)
     patient_expect(patient, "restart", warning_if(is_unsaved),
                    is_unsaved && has_file ? "run CONFIG REWRITE" : "");
 
-    int level = warning_if(!appends || (rewrites > 0 && is_unsaved));
     patient->report.setup.quorum = 3 * dice(2);
     if (patient->report.setup.quorum > 0 && !(appends && is_synced)) {
-        level = LEVEL_PROBLEM;
+        const bool may_be_safe = appends && strcmp(loss, "unknown") == 0;
+        patient_expect(patient, "persistence", may_be_safe ? LEVEL_WARNING : LEVEL_PROBLEM,
+                       "abstain_ms=0");
+    } else if (!appends || (rewrites > 0 && is_unsaved)) {
+        patient_expect(patient, "persistence", LEVEL_WARNING, "a restart frees");
+    } else {
+        patient_expect(patient, "persistence", warning_if(strcmp(loss, "30 s") == 0), loss);
     }
-    patient_expect(patient, "persistence", level, "");
 }
 
 static inline void patient_clients(struct patient *patient)

@@ -57,10 +57,15 @@ for node in 0 1 2 3 4; do
     check 'doctor: abstain_ms=0 needs appendfsync always there' finds_at $node problem persistence
     check 'doctor: leaves no key there' has_no_test_keys $node
 done
-ask 0 config set appendfsync always >/dev/null
-ask 0 config rewrite >/dev/null
+ask 2 config set appendonly yes no-appendfsync-on-rewrite yes >/dev/null
+for node in 0 2; do
+    ask $node config set appendfsync always >/dev/null
+    ask $node config rewrite >/dev/null
+done
 run 120 "$dlock" doctor -s
 check 'doctor: a server that keeps its data' finds_at 0 ok persistence
+check 'doctor: a server that skips fsync while it saves' \
+    finds_at 2 problem persistence no-appendfsync-on-rewrite
 check 'doctor -s: a problem' finds problem sharing
 ask 0 config set appendonly no >/dev/null
 run 120 "$dlock" doctor -u "$abstaining"

@@ -327,6 +327,13 @@ run 20 "$dlock" doctor -u "unix://$work/good.sock"
 slow=$(grep -c '^warning  *lock  *acquired and released in [1-9][0-9][0-9]*\.' "$out")
 check 'doctor: a good server: status 0, unless it is slow' \
     is "$status $(grep -cE '^(warning|problem)' "$out")" "$slow $slow"
+launch_server lazy --port 0 --save '' --appendonly yes --tcp-keepalive 10 --appendfsync always \
+    --no-appendfsync-on-rewrite yes
+children="$children $server_pid"
+run 20 "$dlock" doctor -u "unix://$work/lazy.sock"
+check 'doctor: skipped fsync: a warning' \
+    finds warning 'persistence .* 30 s, .* set no-appendfsync-on-rewrite no'
+check 'doctor: skipped fsync keeps the status' is "$status" "$(grep -c '^warning  *lock ' "$out")"
 run 20 "$dlock" doctor
 check 'doctor: leaves nothing behind' [ -z "$(redis keys '*doctor*')" ]
 check 'doctor: no persistence: a warning, status 1' \
