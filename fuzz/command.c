@@ -518,7 +518,7 @@ static void any_case(void)
     static void (*const cases[])(void) = {
         arguments_case, arguments_case, mistake_case,  doctor_case,  url_file_case,
         password_case,  node_case,      outer_case,    process_case, job_case,
-        character_case, width_case,     duration_case, words_case};
+        character_case, width_case,     duration_case, words_case,   election_case};
     world.input = "";
     capture_begin(&world.out);
     capture_begin(&world.err);

@@ -169,7 +169,11 @@ bool check_cluster(struct report *report)
         }
     }
     for (const char *text = nodes; next_node(&text, &node);) {
-        if (node.slots > 0 && !check_master(report, &node, map)) {
+        if (node.slots == 0) {
+            continue;
+        }
+        report->failover = failover_of(nodes, node.id);
+        if (!check_master(report, &node, map)) {
             note_works(report, 0);
         }
     }

@@ -43,9 +43,36 @@ bool next_node(const char **text, struct node *node)
         } else if (field == 2) {
             node->is_myself = strstr(word, "myself") != NULL;
             node->has_failed = strstr(word, ",fail") != NULL;
+            node->refuses_failover = strstr(word, "nofailover") != NULL;
+        } else if (field == 3) {
+            snprintf(node->master_id, sizeof node->master_id, "%.40s", word);
         } else if (field >= 8) {
             read_slots(node, word);
         }
     }
     return field > 0;
+}
+
+/* A replica needs the votes of more than half of the masters that have slots. The dead master
+ * counts among them, but does not vote. */
+enum failover failover_of(const char *text, const char *master_id)
+{
+    struct node node;
+    int masters = 0;
+    int voters = 0;
+    int candidates = 0;
+    while (next_node(&text, &node)) {
+        bool is_its_replica = strcmp(node.master_id, master_id) == 0;
+        masters += node.slots > 0;
+        voters += node.slots > 0 && !node.has_failed && strcmp(node.id, master_id) != 0;
+        candidates += is_its_replica && !node.has_failed && !node.refuses_failover;
+    }
+
+    if (masters < 3) {
+        return FAILOVER_FEW_MASTERS;
+    }
+    if (voters <= masters / 2) {
+        return FAILOVER_FAILED_MASTERS;
+    }
+    return candidates > 0 ? FAILOVER_POSSIBLE : FAILOVER_NO_REPLICA;
 }

@@ -1,4 +1,4 @@
-/* Parses the reply to CLUSTER NODES. */
+/* Parses the reply to CLUSTER NODES, and finds out from it whether a master can be replaced. */
 #ifndef DOCTOR_NODES_H
 #define DOCTOR_NODES_H
 
@@ -10,8 +10,10 @@ struct node {
     char id[41];
     char host[256];               /* "": the node does not know its own address yet */
     int port;
+    char master_id[41];           /* "-": the node is no replica                    */
     bool is_myself;
     bool has_failed;
+    bool refuses_failover;        /* it has cluster-replica-no-failover             */
     int slots;
     int moving;
     bool serves[CLUSTER_SLOTS];   /* without the slots that are moving away         */
@@ -19,5 +21,16 @@ struct node {
 
 /* Reads one line, and advances `text`. False: there is none. */
 bool next_node(const char **text, struct node *node);
+
+/* Would the cluster replace a dead master by itself, and if not, why? */
+enum failover {
+    FAILOVER_UNKNOWN,
+    FAILOVER_POSSIBLE,
+    FAILOVER_FEW_MASTERS,
+    FAILOVER_FAILED_MASTERS,
+    FAILOVER_NO_REPLICA
+};
+
+enum failover failover_of(const char *text, const char *master_id);
 
 #endif /* DOCTOR_NODES_H */

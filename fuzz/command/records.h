@@ -25,6 +25,32 @@ static inline void node_case(void)
     DRAFT_CHECK(&line, got.serves[first] && got.serves[first + 2] && !next_node(&rest, &got));
 }
 
+/* The master "m0" is to die. "r1" follows another master, and "empty" has no slots and no vote. */
+static inline void election_case(void)
+{
+    /* For each number of masters: how many other masters may have failed. */
+    static const int spare_by_masters[] = {0, 0, 0, 0, 0, 1, 1, 2};
+    const int masters = 1 + dice(7);
+    const int failed = dice((size_t)masters);
+    const char *flags = DICE_WORD("", "", ",nofailover", ",fail", ",fail?");
+    struct draft list = {0};
+    for (int i = 0; i < masters; i++) {
+        draft_add(&list, "m%d h:1 master%s - 0 0 1 connected %d\n", i,
+                  i >= masters - failed ? ",fail" : "", i);
+    }
+    draft_add(&list, "empty h:1 master - 0 0 1 connected\nr1 h:1 slave m1 0 0 1 connected\n");
+    draft_add(&list, "r0 h:1 slave%s m0 0 0 1 connected\n", flags);
+
+    const enum failover got = failover_of(list.text, "m0");
+    if (masters <= 2) {
+        DRAFT_CHECK(&list, got == FAILOVER_FEW_MASTERS);
+    } else if (failed > spare_by_masters[masters]) {
+        DRAFT_CHECK(&list, got == FAILOVER_FAILED_MASTERS);
+    } else {
+        DRAFT_CHECK(&list, got == (flags[0] == 0 ? FAILOVER_POSSIBLE : FAILOVER_NO_REPLICA));
+    }
+}
+
 static inline void outer_case(void)
 {
     static const char owner[] = "dl1-00000000000000010123456789abcdef";

@@ -74,7 +74,12 @@ for node in 0 1 2; do
         finds_at $node warning failover 'cluster-node-timeout is 60000, .* lease of 200 s'
     check "doctor: leaves no key there" has_no_test_keys $node
 done
+# Node 3 knows its own setting at once, so doctor asks that node.
+ask 3 config set cluster-replica-no-failover yes >/dev/null
 run 120 "$dlock" doctor -u "redis://:hunter2@$(address_of 3)"
+ask 3 config set cluster-replica-no-failover no >/dev/null
+check 'doctor: a replica that never takes over: no lease for its master' \
+    is "$(grep -c 'cluster-replica-no-failover' "$out") $(grep -c 'lease of' "$out")" '1 2'
 check 'doctor, a plain URL: recommends redis+cluster://' eval 'finds warning url && was_examined 2'
 run 120 "$dlock" doctor '{tag}'
 check 'doctor, a prefix with a hash tag: one test lock' is "$(grep -c ' acquired and ' "$out")" 1
@@ -133,9 +138,16 @@ run 120 "$dlock" doctor
 check 'doctor: a dead master' eval 'finds_at 2 problem server && was_examined 0 && is "$status" 2'
 
 ask 0 cluster delslots 8 9 >/dev/null
+# Node 2 is dead, so it cannot claim its slots again.
+ask 0 cluster nodes | grep -F "$(address_of 2)@" | cut -d ' ' -f 9- | tr ' ' '\n' |
+    while IFS=- read -r first last; do
+        ask 0 cluster delslotsrange "$first" "${last:-$first}" >/dev/null
+    done
 ask 0 config set cluster-announce-hostname localhost >/dev/null
 run 120 "$dlock" doctor -u "redis+cluster://:hunter2@$(address_of 0)"
 check 'doctor: slots without a master' finds problem 'cluster  *no working master for [0-9]*'
+check 'doctor: two masters: no lease, but the reason' \
+    eval 'finds_at 0 warning failover "three masters" && ! says "lease of"'
 check 'doctor: ignores a host name that locks do not use' \
     eval 'finds_at 0 ok role && ! says localhost'
 ask 0 config set cluster-preferred-endpoint-type hostname >/dev/null
