@@ -30,13 +30,15 @@ static void check_slots(struct report *report, const char *text)
         masters += node.slots > 0;
         slots += node.has_failed ? 0 : node.slots;
         if (node.has_failed) {
-            say(report, LEVEL_WARNING, "cluster", "%s is reported as failing",
+            say(report, LEVEL_WARNING, "cluster",
+                "%s is reported as failing: restart it, or remove it with CLUSTER FORGET",
                 address_text(node.host, node.port).text);
         }
     }
     if (slots < CLUSTER_SLOTS) {
         note_works(report, 0);
-        say(report, LEVEL_PROBLEM, "cluster", "no working master for %d of %d slots",
+        say(report, LEVEL_PROBLEM, "cluster",
+            "no working master for %d of %d slots: restart or replace their master, or assign them",
             CLUSTER_SLOTS - slots, CLUSTER_SLOTS);
     } else {
         say(report, LEVEL_OK, "cluster", "all slots are assigned, to %d master%s", masters,

@@ -9,7 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { TRIES = 20, SLOW_US = 20000, WAITS = 3, RIVALS = 4, QUEUE_MS = 3000 };
+enum { TRIES = 20, SLOW_MS = 20, WAITS = 3, RIVALS = 4, QUEUE_MS = 3000 };
 
 static int compare(const void *one, const void *other)
 {
@@ -175,18 +175,9 @@ static bool is_granted_twice(const struct report *report, const char *key)
     return twice;
 }
 
-unsigned check_lock(struct report *report, const char *key)
+static void check_speed(struct report *report, const char *key)
 {
     int64_t took[TRIES];
-    unsigned works = lock_somehow(report, key);
-    if (works == 0) {
-        return 0;
-    }
-    if (is_granted_twice(report, key)) {
-        say(report, LEVEL_PROBLEM, "lock",
-            "a second connection got a lock that was held: this address leads to several servers");
-        return 0;
-    }
     dlock_options options = test_options(report);
     for (int i = 0; i < TRIES; i++) {
         dlock_lock lock = DLOCK_INIT;
@@ -196,9 +187,30 @@ unsigned check_lock(struct report *report, const char *key)
         took[i] = now_us() - began;
     }
     qsort(took, TRIES, sizeof took[0], compare);
-    say(report, took[TRIES / 2] > SLOW_US ? LEVEL_WARNING : LEVEL_OK, "lock",
-        "acquired and released in %.2f ms, at most %.2f ms", (double)took[TRIES / 2] / 1000,
-        (double)took[TRIES - 1] / 1000);
+
+    bool is_slow = took[TRIES / 2] > SLOW_MS * INT64_C(1000);
+    char advice[200];
+    snprintf(advice, sizeof advice,
+             "; over %d ms is slow for a busy key: use a closer server, or check the load of the "
+             "server (SLOWLOG GET), its disk and this host",
+             SLOW_MS);
+    say(report, is_slow ? LEVEL_WARNING : LEVEL_OK, "lock",
+        "acquired and released in %.2f ms, at most %.2f ms%s", (double)took[TRIES / 2] / 1000,
+        (double)took[TRIES - 1] / 1000, is_slow ? advice : "");
+}
+
+unsigned check_lock(struct report *report, const char *key)
+{
+    unsigned works = lock_somehow(report, key);
+    if (works == 0) {
+        return 0;
+    }
+    if (is_granted_twice(report, key)) {
+        say(report, LEVEL_PROBLEM, "lock",
+            "a second connection got a lock that was held: this address leads to several servers");
+        return 0;
+    }
+    check_speed(report, key);
     return works;
 }
 

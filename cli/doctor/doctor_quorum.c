@@ -59,7 +59,7 @@ static void check_clocks(struct report *report, const struct clock_offset *clock
         report->name = (struct value){""};
         say(report, LEVEL_PROBLEM, "clock",
             "the servers' clocks differ by %.3f s, which is more than abstain_ms: "
-            "a fence can fall after a restart",
+            "a fence can fall after a restart, so synchronize the clocks",
             (double)apart_ms / 1000);
     }
 }

@@ -70,7 +70,8 @@ static inline void patient_memory(struct patient *patient)
               evicts ? "allkeys-lru" : "noeviction", most, used);
     patient_expect(patient, "eviction", evicts && most > 0 ? LEVEL_PROBLEM : warning_if(evicts),
                    "");
-    patient_expect(patient, "memory", most > 0 && used == 91 ? LEVEL_WARNING : NO_FINDING, "91 of");
+    patient_expect(patient, "memory", most > 0 && used == 91 ? LEVEL_WARNING : NO_FINDING,
+                   "91 of 100 bytes are used; a full server grants no locks: raise");
 }
 
 /* Returns whether each write reaches the disk. `loss` gets the words for a crash of the host. */

@@ -1,6 +1,6 @@
-"""Stands in front of a server, and delays each of its replies by 1.2 seconds.
+"""Stands in front of a server, and delays each of its replies by SECONDS.
 
-    slow.py SOCKET SERVER_SOCKET
+    slow.py SOCKET SERVER_SOCKET SECONDS
 
 It also prints a TCP port that accepts connections, and never replies. For each of those
 connections it prints a line to the standard error.
@@ -8,7 +8,7 @@ connections it prints a line to the standard error.
 import asyncio
 import sys
 
-listen_path, server_path = sys.argv[1:]
+listen_path, server_path, seconds = sys.argv[1:]
 
 
 async def copy(source, target, delay):
@@ -18,8 +18,8 @@ async def copy(source, target, delay):
 
 async def serve(from_client, to_client):
     from_server, to_server = await asyncio.open_unix_connection(server_path)
-    await asyncio.gather(copy(from_client, to_server, 0), copy(from_server, to_client, 1.2),
-                         return_exceptions=True)
+    await asyncio.gather(copy(from_client, to_server, 0),
+                         copy(from_server, to_client, float(seconds)), return_exceptions=True)
 
 
 async def ignore(from_client, to_client):

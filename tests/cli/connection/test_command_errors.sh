@@ -22,6 +22,15 @@ check 'doctor --json: the same' /usr/bin/python3 -c '
 import json, sys
 assert json.load(open(sys.argv[1]))[-1]["check"] == "works here"' "$out"
 
+# An acquire and a release need one reply each.
+/usr/bin/python3 tests/cli/connection/slow.py "$work/far.sock" "$socket" 0.011 \
+    >"$work/port" 2>"$work/far.log" &
+children="$children $!"
+until_true 60 [ -s "$work/port" ]
+run 60 "$dlock" doctor -u "unix://$work/far.sock"
+check 'a slow lock: doctor names the limit, and what to do' \
+    finds warning 'lock .* over 20 ms .*: use a closer'
+
 # ------------------------------------------------------------------------------ missing rights
 
 # as RULE...: the URL of a user who has all commands and keys, and then these rules.

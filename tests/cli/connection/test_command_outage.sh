@@ -117,7 +117,8 @@ check 'late in a quorum: the same' survives both -u "$quorum"
 redis acl setuser app on '>hunter2' '~*' '&*' +@all >/dev/null
 check 'late at the login: the same' survives login -u "unix://app:hunter2@$socket?db=1"
 
-python3 tests/cli/connection/slow.py "$work/slow.sock" "$socket" >"$work/port" 2>"$work/ignored" &
+python3 tests/cli/connection/slow.py "$work/slow.sock" "$socket" 1.2 \
+    >"$work/port" 2>"$work/ignored" &
 children="$children $!"
 printf 'EVAL -LOADING please wait\r\n' >"$work/rules"
 python3 tests/cli/connection/front.py "$work/front.sock" "$socket" "$work/rules" 2>/dev/null &
