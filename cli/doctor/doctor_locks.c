@@ -1,4 +1,5 @@
 /* Finds out what a server allows by trying locks on it. */
+#include "cli/base/database.h"
 #include "cli/base/login.h"
 #include "cli/doctor/doctor.h"
 
@@ -58,6 +59,15 @@ bool accepts_key(struct report *report, const char *key)
     report->lacks_scripts = why->code == DLOCK_REFUSED && cause == DLOCK_CAUSE_NO_SCRIPTS;
     report->is_plain = report->lacks_scripts;
     return report->lacks_scripts ? lock_plainly(report, key, why) : why->code == DLOCK_OK;
+}
+
+/* Follows the problem of report->server.error: adds a line if the database is its cause. */
+static void check_database(struct report *report)
+{
+    const char *advice = database_advice(report->server.factory, &report->server.error);
+    if (advice != NULL) {
+        say(report, LEVEL_PROBLEM, "rights", "%s", advice);
+    }
 }
 
 /* Runs the factory until a waiter has its place in the queue, or is known to poll. */
@@ -134,6 +144,7 @@ static unsigned lock_somehow(struct report *report, const char *key)
     dlock_error *why = &report->server.error;
     if (!accepts_key(report, key)) {
         say(report, LEVEL_PROBLEM, report->lacks_scripts ? "scripts" : "lock", "%s", why->text);
+        check_database(report);
         return 0;
     }
 

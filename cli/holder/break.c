@@ -1,5 +1,6 @@
 #include "cli/holder/break.h"
 
+#include "cli/base/database.h"
 #include "cli/base/login.h"
 #include "cli/base/words.h"
 
@@ -12,6 +13,7 @@ int break_lock(const struct settings *settings)
     if (!broken) {
         complain("%s", error.code == DLOCK_OK ? "the lock is not held" : error.text);
         words_tell(settings, factory);
+        database_tell(factory, &error);
     }
     dlock_close(factory);
     return !broken && error.code == DLOCK_OK ? STATUS_FREE : status_of(settings, error.code);

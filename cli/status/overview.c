@@ -1,6 +1,7 @@
 /* The action status: picks its form, and prints the forms that can cover many locks. */
 #include "cli/status/overview.h"
 
+#include "cli/base/database.h"
 #include "cli/base/login.h"
 #include "cli/base/words.h"
 #include "cli/locks/describe.h"
@@ -36,6 +37,7 @@ static int show_overview(const struct settings *settings)
 
     if (!known) {
         words_tell(settings, factory);
+        database_tell(factory, &error);
     } else if (settings->prometheus) {
         metrics_print(&snapshot,
                       settings->max_locks >= 0 ? (size_t)settings->max_locks : METRICS_LOCKS_MAX);

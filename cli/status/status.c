@@ -1,6 +1,7 @@
 /* See status.h. */
 #include "cli/status/status.h"
 
+#include "cli/base/database.h"
 #include "cli/base/login.h"
 #include "cli/base/text.h"
 #include "cli/base/words.h"
@@ -328,6 +329,7 @@ int status_show(const struct settings *settings)
     if (!known) {
         complain("%s", error.text);
         words_tell(settings, factory);
+        database_tell(factory, &error);
     } else if (settings->json) {
         print_json(settings->key, &status);
     } else {

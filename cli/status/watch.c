@@ -1,6 +1,7 @@
 /* status --watch: reads the locks again and again, until a signal ends dlock. */
 #include "cli/status/watch.h"
 
+#include "cli/base/database.h"
 #include "cli/base/login.h"
 #include "cli/base/text.h"
 #include "cli/base/words.h"
@@ -163,6 +164,7 @@ static int read_and_show(struct status_watch *watch)
     if (!read_locks(watch)) {
         complain("%s", watch->error.text);
         words_tell(watch->settings, watch->factory);
+        database_tell(watch->factory, &watch->error);
         return status_of(watch->settings, watch->error.code);
     }
 

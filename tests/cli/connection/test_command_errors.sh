@@ -75,6 +75,12 @@ check 'no ZADD: there is only exclusion' \
 run 60 "$dlock" doctor --no-scripts -u "$url"
 check 'no ZADD: that is fine with --no-scripts' not finds problem lock
 
+for rules in resetkeys 'resetkeys -eval' 'resetkeys -evalsha' 'resetkeys -@scripting'; do
+    # shellcheck disable=SC2086 # words
+    run 60 "$dlock" -u "$(as $rules)" --no-scripts "$key" true
+    check "$rules: the database is not blamed" eval 'is "$status" 77 && ! says database'
+done
+
 redis config set maxmemory 1gb maxmemory-policy allkeys-lru >/dev/null
 run 60 "$dlock" doctor
 check 'eviction: exclusion is at risk' says 'exclusion: at risk'
@@ -102,6 +108,17 @@ for action in "status $key" "$key true" "break $key"; do
 done
 run 60 "$dlock" doctor
 check 'an unknown error: doctor shows it' says 'the server said: ERR tenant is suspended'
+
+replies EVAL,EVALSHA,SCAN '-NOPERM No permissions to access database\r\n'
+names_database() { is "$status" 77 && says "may not use the URL's database"; }
+for action in "$key true" "--once 1 $key true" status "status $key" 'status --watch' "break $key" \
+    doctor; do
+    # shellcheck disable=SC2086 # words
+    run 60 "$dlock" $action
+    check "a denied database: $action names it" names_database
+done
+run 60 "$dlock" doctor -u "$DLOCK_URL unix://$socket"
+check 'a denied database in a quorum: doctor names it' finds problem "rights .*front.sock: .* URL's"
 
 redis set nameless "dl1-$(printf '%032d' 0 | tr 0 a)" ex 600 >/dev/null
 replies 'CLIENT|LIST' 'garbage\r\n'
