@@ -97,8 +97,18 @@ static int inlined(const char *data, unsigned long size)
     return data[size + 1] == 'x' ? data[0] : data[1];
 }
 
+static int overflows(int number)
+{
+    return number + 2147483647;
+}
+
+char *getenv(const char *name);
+
 int LLVMFuzzerTestOneInput(const char *data, unsigned long size)
 {
+    if (getenv("OVERFLOW")) {
+        return overflows((int)size + 1) == 'y';
+    }
     return inlined(data, size) == 'y';
 }
 END
@@ -106,7 +116,7 @@ run 120 env MAKEFLAGS= make -C "$work/copy" build/fuzz/mine
 
 # `true` stands for a compiler that knows no symbolizer.
 without_symbolizer() {
-    run 120 env -C "$work/copy" -u ASAN_SYMBOLIZER_PATH CLANG=true "$@"
+    run 120 env -C "$work/copy" -u ASAN_SYMBOLIZER_PATH -u UBSAN_OPTIONS CLANG=true "$@"
 }
 names_the_line() { grep -q '#0 .* in inlined .*mine\.c:3' "$out"; }
 without_symbolizer FUZZ_FLAGS=-runs=1 sh fuzz/run.sh build/fuzz mine
@@ -114,6 +124,12 @@ check 'a report names the function and the line' names_the_line
 check 'addr2line replaces llvm-symbolizer' grep -q 'to repeat it: .*/addr2line ' "$out"
 without_symbolizer sh -c "$(sed -n 's/.*to repeat it: //p' "$out")"
 check 'the command that repeats a finding names the line too' names_the_line
+
+has_stack() { grep -q '#0 .* in overflows .*mine\.c:8' "$out" && says ' in LLVMFuzzerTest'; }
+without_symbolizer OVERFLOW=1 FUZZ_FLAGS=-runs=1 sh fuzz/run.sh build/fuzz mine
+check 'a report of UBSan names the function and its caller' has_stack
+without_symbolizer OVERFLOW=1 sh -c "$(sed -n 's/.*to repeat it: //p' "$out")"
+check 'the command that repeats it prints the stack too' has_stack
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
