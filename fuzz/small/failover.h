@@ -38,13 +38,27 @@ static inline int failover_risk(struct failover_info info, int64_t replicas_befo
     return DLOCKI_RISK_LOW;
 }
 
+enum { FAILOVER_REDIALS = 5 };
+
+/* The silence that causes a redial, as "Redials" in docs/contributing/protocol.md has it. */
+static inline int64_t failover_limit_ms(int risk, int redials)
+{
+    if (risk == DLOCKI_RISK_LOW) {
+        return redials == 0 ? 10000 : 40000;
+    }
+    if (risk == DLOCKI_RISK_HIGH || redials == 0) {
+        return 0;
+    }
+    return INT64_C(5000) << (redials - 1);
+}
+
 /* Ends a silence at, or just under, the length that causes a redial. */
 static inline void failover_redial_check(dlocki_link *link, int risk)
 {
-    const int redials = dice(DLOCKI_REDIALS_MAX + 1);
-    const bool has_one_left = redials < DLOCKI_REDIALS_MAX;
+    const int redials = dice(FAILOVER_REDIALS + 1);
+    const bool has_one_left = redials < FAILOVER_REDIALS;
     const bool is_short = dice_one_in(2);
-    const int64_t limit_ms = has_one_left ? dlocki_redial_after_ms[risk][redials] : 100000;
+    const int64_t limit_ms = has_one_left ? failover_limit_ms(risk, redials) : 100000;
 
     link->silence.is_open = true;
     link->silence.redials = redials;
