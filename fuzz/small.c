@@ -19,6 +19,7 @@
 #include "fuzz/small/search.h"
 #include "fuzz/small/sentinel.h"
 #include "fuzz/small/slip.h"
+#include "fuzz/small/types.h"
 #include "fuzz/small/url.h"
 #include "fuzz/small/verdict.h"
 
@@ -35,6 +36,7 @@ static const struct parser {
     {'i', 0, info_try, NULL},         /* info     */
     {'e', 0, NULL, error_case},       /* error    */
     {'v', 0, NULL, verdict_case},     /* verdict  */
+    {'y', 0, NULL, types_case},       /* types    */
     {'r', 0, NULL, copy_case},        /* reply    */
     {'c', 0, NULL, cluster_case},     /* cluster  */
     {'s', 0, NULL, sentinel_case},    /* sentinel */

@@ -15,6 +15,7 @@
 #include "fuzz/wire/listing_model.h"
 #include "fuzz/wire/pieces.h"
 #include "fuzz/shared/quarantine.h"
+#include "fuzz/wire/retype.h"
 #include "fuzz/wire/scenes.h"
 #include "fuzz/wire/stalls.h"
 #include "fuzz/wire/trust_model.h"
@@ -528,6 +529,9 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned
 {
     if (seed % 8 == 1 && stalls_fit(data, size, most)) {
         return stalls_add(data, size, seed);
+    }
+    if (seed % 8 == 2 && stalls_fit(data, size, most)) {
+        return retype(data, size, seed / 8);
     }
 
     size = LLVMFuzzerMutate(data, size, most);
