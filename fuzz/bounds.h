@@ -45,8 +45,8 @@ static FUZZ_PLAIN bool fuzz_ends_with_nul(const void *at, size_t size)
 }
 
 /* Each watched array of structs is a member of the whole memory: its offset is its address. */
-static struct fuzz_member fuzz_watched[64];
-static size_t fuzz_watched_count;
+FUZZ_SHARED struct fuzz_member fuzz_watched[64];
+FUZZ_SHARED size_t fuzz_watched_count;
 
 static FUZZ_PLAIN void fuzz_members_check(uintptr_t base, const struct fuzz_member *member)
 {

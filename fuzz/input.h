@@ -28,6 +28,13 @@ static inline __attribute__((noreturn)) void fuzz_fail(const char *file, int lin
 #define FUZZ_PLAIN __attribute__((no_sanitize_address, unused))
 #endif
 
+/* For a variable that the library's code uses too. That code may be in fuzz/shared/library.c. */
+#ifdef FUZZ_IS_LINKED
+#define FUZZ_SHARED __attribute__((weak))
+#else
+#define FUZZ_SHARED static
+#endif
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 struct fuzz_input {

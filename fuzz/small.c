@@ -3,8 +3,10 @@
  *
  * The rest of the input is one text, a text on each line, or the dice for cases: see fuzz/dice.h.
  * It may have repetitions: see fuzz_expand. */
+#ifndef FUZZ_IS_LINKED
 #define DLOCK_STATIC   /* so that the compiler can skip most of the library */
-#define DLOCKI_TOOL    /* for fuzz/small/clients.h */
+#endif
+#define DLOCKI_TOOL   /* for fuzz/small/clients.h */
 #include "fuzz/shared/quarantine.h"
 #include "fuzz/small/clients.h"
 #include "fuzz/small/cluster.h"

@@ -8,7 +8,6 @@
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
  * had come alone. No verdict may say what its reply does not say: a reply is read once more, by
  * stricter rules, and compared. What is written has to be read as the command that was meant. */
-#define DLOCK_DEBT_MAX 4   /* so that a few calls fill the table */
 #include "fuzz/wire/dialogue_calls.h"
 #include "fuzz/fuzz.h"
 #include "fuzz/wire/late_model.h"

@@ -8,7 +8,7 @@
 #include <hiredis/hiredis.h>
 
 /* The `fails_at` of a struct fuzz_memory, which then also counts for hiredis. May be NULL. */
-static int *shortage_countdown;
+FUZZ_SHARED int *shortage_countdown;
 
 static inline bool shortage_is_due(void)
 {

@@ -5,9 +5,13 @@
 FATAL := $(if $(WERROR),-Werror)
 OUR_FLAGS = -I. -Wall -Wextra -DDLOCKI_WARNINGS $(FATAL) -MMD -MP
 # Compiling takes longer than most tests run, and three times as long with -O1. A flag for a single
-# object is worth its line only if it saves CI 20 s, or makes a fuzzer faster.
+# object is worth its line only if it saves CI 20 s, or makes a fuzzer or `make test` faster.
 # With -iquote src, "dlock.h" is src/dlock.h, so that errors and debuggers name the real file.
 debug_FLAGS := -O0 -g -iquote src
+# It uses little of the library, but gcc skips unused functions only when it optimizes.
+build/debug/fuzz/pem.o: debug_FLAGS += -Og
+# gold links a suite in two thirds of the time. A cross compiler may not have it.
+debug_LINKER = $(if $(and $(filter cc gcc,$(CC)),$(shell command -v ld.gold)),-fuse-ld=gold)
 release_FLAGS := -O2 -g
 SANITIZERS := -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 asan_FLAGS := $(debug_FLAGS) $(SANITIZERS)

@@ -6,7 +6,7 @@
 #define SEVERAL_H
 
 #ifndef WORLD_SERVERS
-#define WORLD_SERVERS 9
+#define WORLD_SERVERS WORLD_SEVERAL
 #endif
 #include "tests/harness/scripted/scripted.h"
 

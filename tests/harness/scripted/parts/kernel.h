@@ -16,12 +16,12 @@ static inline bool kernel_fails(struct world *world)
            (world->calls == world->fail_at || (world->fail_on && world->calls > world->fail_at));
 }
 
-static int64_t fake_now(void *world)
+static inline int64_t fake_now(void *world)
 {
     return world_of(world)->now;
 }
 
-static bool fake_random(void *world, unsigned char *bytes, size_t count)
+static inline bool fake_random(void *world, unsigned char *bytes, size_t count)
 {
     if (kernel_fails(world_of(world)) || world_of(world)->no_random) {
         return false;
@@ -32,13 +32,13 @@ static bool fake_random(void *world, unsigned char *bytes, size_t count)
     return true;
 }
 
-static long fake_pid(void *world)
+static inline long fake_pid(void *world)
 {
     return world_of(world)->pid;
 }
 
 /* The one real descriptor: dlock_cancel writes to it without asking the world. */
-static int fake_wake_fd(void *world)
+static inline int fake_wake_fd(void *world)
 {
     int fd;
     if (kernel_fails(world_of(world)) || world_of(world)->no_descriptors) {
@@ -50,7 +50,8 @@ static int fake_wake_fd(void *world)
     return fd;
 }
 
-static int fake_resolve(void *world, const char *host, int port, dlocki_address *found, int room)
+static inline int fake_resolve(void *world, const char *host, int port, dlocki_address *found,
+                               int room)
 {
     struct world *our = world_of(world);
     int count = 0;
@@ -102,7 +103,7 @@ static inline bool backlog_is_full(const struct world *world)
     return alive == WORLD_SOCKETS;
 }
 
-static int fake_connect(void *world, const dlocki_address *address)
+static inline int fake_connect(void *world, const dlocki_address *address)
 {
     struct world *our = world_of(world);
     const struct fake_address *plan;
@@ -161,7 +162,7 @@ static inline struct fake_socket *socket_at(struct world *world, int fd)
     return &world->sockets[fd - WORLD_FD];
 }
 
-static int fake_connected(void *world, int fd)
+static inline int fake_connected(void *world, int fd)
 {
     if (kernel_fails(world_of(world))) {
         return ECONNREFUSED;
@@ -169,7 +170,7 @@ static int fake_connected(void *world, int fd)
     return socket_at(world_of(world), fd)->connect_errno;
 }
 
-static long fake_send(void *world, int fd, const void *bytes, size_t count)
+static inline long fake_send(void *world, int fd, const void *bytes, size_t count)
 {
     struct world *our = world_of(world);
     struct fake_socket *socket = socket_at(our, fd);
@@ -210,7 +211,7 @@ static inline bool socket_readable(const struct world *world, const struct fake_
             world->now >= socket->eof_at);
 }
 
-static long fake_receive(void *world, int fd, void *bytes, size_t count)
+static inline long fake_receive(void *world, int fd, void *bytes, size_t count)
 {
     struct world *our = world_of(world);
     struct fake_socket *socket = socket_at(our, fd);
@@ -237,7 +238,7 @@ static long fake_receive(void *world, int fd, void *bytes, size_t count)
     return (long)arrived;
 }
 
-static void fake_close(void *world, int fd)
+static inline void fake_close(void *world, int fd)
 {
     struct world *our = world_of(world);
     struct fake_socket *socket;
@@ -267,7 +268,7 @@ static void fake_close(void *world, int fd)
 }
 
 /* Without it what is on its way when a connection is closed arrives all the same, as with TCP. */
-static void fake_abort(void *world, int fd)
+static inline void fake_abort(void *world, int fd)
 {
     struct world *our = world_of(world);
     our->aborts++;
@@ -276,7 +277,7 @@ static void fake_abort(void *world, int fd)
     }
 }
 
-static int fake_set_open(void *world)
+static inline int fake_set_open(void *world)
 {
     struct world *our = world_of(world);
     int i = 0;
@@ -293,7 +294,7 @@ static int fake_set_open(void *world)
     return WORLD_SET_FD + i;
 }
 
-static int fake_set_watch(void *world, int set, int fd, short events)
+static inline int fake_set_watch(void *world, int set, int fd, short events)
 {
     struct fake_set *one = &world_of(world)->sets[set - WORLD_SET_FD];
     int free_at = -1;
@@ -317,7 +318,7 @@ static int fake_set_watch(void *world, int set, int fd, short events)
     return 0;
 }
 
-static int fake_timer_open(void *world)
+static inline int fake_timer_open(void *world)
 {
     struct world *our = world_of(world);
     int i = 0;
@@ -334,7 +335,7 @@ static int fake_timer_open(void *world)
     return WORLD_TIMER_FD + i;
 }
 
-static void fake_timer_set(void *world, int timer, int64_t at)
+static inline void fake_timer_set(void *world, int timer, int64_t at)
 {
     struct fake_timer *one = &world_of(world)->timers[timer - WORLD_TIMER_FD];
     assert_true(one->open);
@@ -472,7 +473,7 @@ static inline void world_sleep(struct world *world, int64_t span)
     }
 }
 
-static int fake_wait(void *world, struct pollfd *fds, int count, int timeout_ms)
+static inline int fake_wait(void *world, struct pollfd *fds, int count, int timeout_ms)
 {
     struct world *our = world_of(world);
     int64_t end = timeout_ms < 0 ? DLOCKI_NEVER : dlocki_plus(our->now, timeout_ms);
@@ -513,23 +514,20 @@ static int fake_wait(void *world, struct pollfd *fds, int count, int timeout_ms)
     }
 }
 
-static const dlocki_kernel fake_kernel = {
-    .now = fake_now,
-    .random = fake_random,
-    .pid = fake_pid,
-    .wake_fd = fake_wake_fd,
-    .resolve = fake_resolve,
-    .connect = fake_connect,
-    .connected = fake_connected,
-    .send = fake_send,
-    .receive = fake_receive,
-    .close = fake_close,
-    .wait = fake_wait,
-    .set_open = fake_set_open,
-    .set_watch = fake_set_watch,
-    .timer_open = fake_timer_open,
-    .timer_set = fake_timer_set,
-    .abort = fake_abort,
-};
+#define FAKE_KERNEL_TABLE \
+    { \
+        .now = fake_now, .random = fake_random, .pid = fake_pid, .wake_fd = fake_wake_fd, \
+        .resolve = fake_resolve, .connect = fake_connect, .connected = fake_connected, \
+        .send = fake_send, .receive = fake_receive, .close = fake_close, .wait = fake_wait, \
+        .set_open = fake_set_open, .set_watch = fake_set_watch, .timer_open = fake_timer_open, \
+        .timer_set = fake_timer_set, .abort = fake_abort, \
+    }
+
+#ifdef WORLD_SHARED
+#define fake_kernel WORLD_SHARED(fake_kernel)
+extern const dlocki_kernel fake_kernel;
+#else
+static const dlocki_kernel fake_kernel = FAKE_KERNEL_TABLE;
+#endif
 
 #endif /* SCRIPTED_KERNEL_H */

@@ -10,8 +10,17 @@
 
 #include <arpa/inet.h>
 
+#define WORLD_SEVERAL 9   /* the default of several.h */
 #ifndef WORLD_SERVERS
 #define WORLD_SERVERS 0   /* room for the servers of several.h */
+#endif
+
+/* The kernel and the server take longer to compile than most suites run. So for the two usual sizes
+ * of a world, suites share them: see tests/harness/linked/world.h. This names the shared code. */
+#if defined(WORLD_IS_LINKED) && WORLD_SERVERS == 0
+#define WORLD_SHARED(name) name##_of_one
+#elif defined(WORLD_IS_LINKED) && WORLD_SERVERS == WORLD_SEVERAL
+#define WORLD_SHARED(name) name##_of_several
 #endif
 
 enum {

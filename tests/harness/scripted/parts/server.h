@@ -256,7 +256,7 @@ static inline bool server_reads_first(struct world *world, const struct fake_soc
 }
 
 /* Reads the connections until nothing is left that has arrived. */
-static inline void server_serve(struct world *world)
+static inline void server_serve_all(struct world *world)
 {
     bool tried[WORLD_SOCKETS] = {false};
     while (!world->stopped && !world->down) {
@@ -278,6 +278,13 @@ static inline void server_serve(struct world *world)
         server_forget(world, &world->sockets[i]);
     }
 }
+
+#ifdef WORLD_SHARED
+#define server_serve WORLD_SHARED(server_serve)
+void server_serve(struct world *world);
+#else
+#define server_serve server_serve_all
+#endif
 
 /* Everybody is hung up on, and nobody listens any more. Data is kept, scripts are not. */
 static inline void server_dies(struct world *world)

@@ -1,0 +1,2 @@
+/* For the suites that have one server. */
+#include "tests/harness/linked/world.h"
