@@ -5,7 +5,6 @@
  *
  * The repair may drop characters and move line ends, but never invents or reorders anything. What
  * was parsed is written again, damaged as people damage it, and must then parse to the same. */
-#define DLOCK_STATIC   /* so that the compiler can skip most of the library */
 #define DLOCK_TLS
 #include "fuzz/dice.h"
 #include "fuzz/fuzz.h"
