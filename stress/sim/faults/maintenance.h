@@ -175,7 +175,7 @@ void promise_open(struct client *client);
 /* A lookup has failed, and the client has no address for that name. */
 void promise_miss_name(struct client *client, int name);
 
-/* The client gets its first address for that name only after this time. */
+/* The client's lookup of that name takes this long. */
 void promise_await_name(struct client *client, int name, int64_t takes_us);
 
 /* A replica is promoted that lacks what was written since then; NEVER: it lacks nothing. */

@@ -60,7 +60,7 @@ static void excuse_lookup(struct client *client, const struct lookups *lookups,
     }
     if (fails && is_unknown) {
         promise_miss_name(client, lookup->host);
-    } else if (is_slow && is_unknown) {
+    } else if (is_slow) {   /* a name's last addresses are tried only after writes have waited */
         promise_await_name(client, lookup->host, lookup->ends_at - client->world->now);
     }
     if (fails) {

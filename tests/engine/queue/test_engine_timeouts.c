@@ -114,14 +114,16 @@ TEST(a_last_retry_takes_a_seat_whose_lease_has_ended)
 
 /* --- connections */
 
+/* A label makes the step-out leave a round trip earlier, when an ask would hurry the connection. */
 TEST(a_stall_at_a_step_out_drops_no_connection)
 {
-    static const int64_t trips[] = {TRIP, FAR, DISTANT};
+    static const int64_t trips[] = {TRIP, FAR, DISTANT, 4 * DISTANT / 3};
     for (size_t i = 0; i < COUNT(trips); i++) {
         quiet_line_begin(trips[i]);
         int connects = the_world.connects;
-        world_fault(&the_world, FAULT_STOP, STEP_OUT)->delay_ms = STALL + 2 * trips[i];
-        struct call *call = ask_for(0, &(dlock_options){.wait_ms = LONG_WAIT + 4 * trips[i]});
+        world_fault(&the_world, FAULT_STOP, STEP_OUT)->delay_ms = STALL + trips[i];
+        struct call *call =
+            ask_for(0, &(dlock_options){.wait_ms = LONG_WAIT + 4 * trips[i], .label = "sale"});
 
         assert_fails(2 * LONG_WAIT, call, DLOCK_TIMEOUT);
         run(BOUND);
