@@ -81,6 +81,9 @@ for rules in resetkeys 'resetkeys -eval' 'resetkeys -evalsha' 'resetkeys -@scrip
     check "$rules: the database is not blamed" eval 'is "$status" 77 && ! says database'
 done
 
+run 60 "$dlock" doctor -u "$(as -select)?db=1"
+check 'a denied SELECT is named' says "denies this user the URL's database, or SELECT"
+
 redis config set maxmemory 1gb maxmemory-policy allkeys-lru >/dev/null
 run 60 "$dlock" doctor
 check 'eviction: exclusion is at risk' says 'exclusion: at risk'
