@@ -290,6 +290,19 @@ TEST(the_operators_tools_go_to_the_master_of_the_key)
     servers_end();
 }
 
+/* The argument is no key, so its slot does not matter. */
+TEST(a_server_command_without_a_key_stays_at_a_node_that_works)
+{
+    dlock_factory *factory = cluster_begin(1);
+    works_again(factory, "b");
+    const int master = master_of("memory");
+    assert_int_not_equal(master, SEED);
+
+    assert_true(dlock_server_command(factory, "INFO", "memory", NULL, 0, NULL));
+    assert_int_equal(server_at(master)->connects, 0);
+    servers_end();
+}
+
 TEST(config_host_reaches_one_node)
 {
     cluster_begin(0);

@@ -736,6 +736,24 @@ TEST(the_sockets_of_old_addresses_make_room_for_a_new_handshake)
 
 /* --- the host */
 
+/* The command that timed out leaves nothing to undo, so the factory does not dial again. */
+TEST(a_parked_socket_expires_without_another_dial)
+{
+    dlock_factory *factory = connected();
+    server_stalls(2 * DLOCKI_PARKED_MS);
+    assert_false(dlock_server_command(factory, "TIME", NULL, NULL, 0, NULL));
+    run(DLOCKI_PARKED_MS - STALL);
+    dlock_process(factory);
+    assert_int_equal(factory->parked_count, 1);
+    const int handshakes = the_tls.handshakes;
+
+    run(STALL);
+    dlock_process(factory);
+    assert_int_equal(factory->parked_count, 0);
+    assert_int_equal(the_tls.handshakes, handshakes);
+    scene_end();
+}
+
 TEST(a_forked_child_closes_parked_sockets_without_a_reset)
 {
     dlock_factory *factory = connected();

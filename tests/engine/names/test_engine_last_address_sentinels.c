@@ -59,6 +59,25 @@ TEST(a_foreign_sentinel_with_a_higher_epoch_does_not_win)
     }
 }
 
+/* If the vote outlived its connection, it would count as confirmed, with its higher epoch. */
+TEST(a_foreign_vote_ends_with_its_connection)
+{
+    for (int has_ids = 0; has_ids < 2; has_ids++) {
+        sentinels_begin(has_ids);
+        struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
+        goes_to_another_set(S3);
+        seen_next(DLOCKI_COMMAND_SEEK);
+        run(SETTLE);
+
+        several_kill(S3);
+        run(LEASE);
+        assert_int_equal(server_at(FOREIGN)->connects, 0);
+        assert_true(dlock_is_acquired(&holder->lock));
+        locks_at(MASTER);
+        pods_end();
+    }
+}
+
 TEST(a_known_id_does_not_confirm_a_foreign_sentinel)
 {
     for (int has_id_of = S3; has_id_of <= S4; has_id_of++) {
@@ -445,6 +464,50 @@ TEST(unconfirmed_sentinels_expose_a_stranger_but_confirm_none)
         assert_int_equal(several_seen(MASTER, DLOCKI_COMMAND_EXTEND) > extends, watch_stranger);
         pods_end();
     }
+}
+
+/* The other set has its master at the address of ours, and has seen this server's run id there. */
+static void goes_to_a_set_that_watches(int sentinel, int server)
+{
+    const char *id = world_switches(on(server))->run_id;
+    goes_to_another_set(sentinel);
+    sentinel_names(sentinel, MASTER, 1);
+    world_switches(on(sentinel))->master_id = id;
+}
+
+/* A stranger has the master's address. Our two sentinels still have the run id of our master. */
+TEST(a_foreign_sentinel_confirms_no_stranger_after_its_connection_has_ended)
+{
+    sentinels_begin(true);
+    holder_in(0, RENEWED);
+    int acquires = acquires_at(MASTER);
+    const char *our_id = world_switches(on(MASTER))->run_id;
+    world_switches(on(S4))->master_id = our_id;
+    world_switches(on(S5))->master_id = our_id;
+
+    pod_moves(FOREIGN, MASTER);
+    server_at(MASTER)->name = "10.0.0.1";
+    goes_to_a_set_that_watches(S3, MASTER);
+    run(LEASE / 4);
+    assert_mentions(locks_nowhere(), "sentinels watch");
+
+    several_kill(S3);
+    run(LEASE / 4);
+    assert_mentions(locks_nowhere(), "sentinels watch");
+    assert_int_equal(acquires_at(MASTER), acquires);
+    pods_end();
+}
+
+/* Our two sentinels name the master, but have not seen its run id yet. */
+TEST(a_foreign_run_id_does_not_make_our_master_a_stranger)
+{
+    sentinels_begin(true);
+    goes_to_a_set_that_watches(S3, FOREIGN);
+    several_cut(MASTER, ANY_SIDE);
+    run(SETTLE);
+
+    locks_at(MASTER);
+    pods_end();
 }
 
 TEST(a_sentinel_that_denies_its_id_is_not_asked_again)

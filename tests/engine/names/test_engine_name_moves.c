@@ -85,6 +85,33 @@ TEST(a_holder_learns_whether_the_new_server_has_its_lock)
     }
 }
 
+/* The move waits for a late reply to another call. After that reply there is nothing to send. */
+TEST(a_waiter_moves_as_soon_as_the_last_reply_has_arrived)
+{
+    enum { LATE = 300 };
+    begin();
+    ghost_hold(on(OLD), "k", AGES);
+    struct call *waiter = ask_for(0, PATIENT);
+    run(SETTLE);
+    name_moves(OLD, NEW);
+    dns.takes_ms = 50;
+    for (int ms = 0; dns.running == 0; ms++) {
+        assert_true(ms < FOLLOWS);
+        run(1);
+    }
+
+    several_fault(OLD, FAULT_DELAY, ANY_COMMAND)->delay_ms = LATE;
+    struct call *call = ask_for(0, ONCE);
+    run(LATE / 2);
+    assert_int_equal(server_at(NEW)->connects, 1);   /* the scout */
+    assert_int_equal(acquires_at(NEW), 0);
+    assert_fails(LATE, call, DLOCK_BUSY);
+
+    assert_succeeds(2 * SETTLE, waiter);
+    assert_string_equal(world_holder(on(NEW), "k"), dlock_owner(&waiter->lock));
+    pods_end();
+}
+
 TEST(a_waiter_queues_and_listens_at_the_new_server)
 {
     begin();

@@ -123,6 +123,25 @@ TEST(a_stranger_ends_an_outage_and_is_remembered_by_the_call)
     servers_end();
 }
 
+/* During an outage only the first of two calls would test the master, and the second would fail
+ * open. */
+TEST(no_call_skips_a_master_after_a_stranger_has_ended_its_outage)
+{
+    cluster_begin(1);
+    several_kill(HOME);
+    assert_degrades();
+    several_start(HOME);
+    make_plain(HOME);
+    run(BOUND);
+    assert_rejected(HOME, DLOCK_UNREACHABLE, "in no cluster");
+
+    struct call *first = ask_for(0, OPEN);
+    struct call *second = ask_for(0, OPEN);
+    assert_fails(BOUND, first, DLOCK_UNREACHABLE);
+    assert_fails(BOUND, second, DLOCK_UNREACHABLE);
+    servers_end();
+}
+
 TEST(a_node_at_the_address_of_another_is_no_outage)
 {
     cluster_begin(1);

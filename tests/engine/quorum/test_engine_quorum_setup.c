@@ -129,6 +129,29 @@ TEST(one_server_under_two_names_is_refused)
     quorum_end();
 }
 
+/* The two servers would be a majority for each of these calls. */
+TEST(no_call_reaches_a_server_after_two_names_were_found_to_be_one_server)
+{
+    dlock_factory *factory = quorum_begin("...", 1);
+    world_switches(on(1))->run_id = world_switches(on(0))->run_id;
+    struct call *call = ask_for(0, ONCE);
+    assert_fails(RECONNECT, call, DLOCK_REFUSED);
+    assert_stored("...");
+    strike("h.h");
+    const int asks = seen_count(ASK);
+
+    dlock_error error;
+    assert_false(dlock_break(factory, "k", 0, &error));
+    assert_int_equal(error.code, DLOCK_REFUSED);
+    assert_false(dlock_inspect(factory, "k", 0, NULL, &error));
+    assert_mentions(error.text, "same");
+    call = ask_for(0, ONCE);
+    assert_fails(SETTLE, call, DLOCK_REFUSED);
+    assert_stored("h.h");
+    assert_int_equal(seen_count(ASK), asks);
+    quorum_end();
+}
+
 TEST(a_name_that_leads_to_another_of_the_servers_for_a_while_only_loses_its_vote)
 {
     dlock_factory *factory = quorum_begin("...", 1);

@@ -238,6 +238,23 @@ TEST(an_outvoted_sentinel_does_not_win_while_the_others_reconnect)
     ends_on_host0_despite_the_first_sentinel(crowd);
 }
 
+/* All sentinels reconnect while the master works. Only the quick one names another master. */
+TEST(a_minority_takes_no_holder_from_a_master_that_works)
+{
+    enum { SLOW = 600 };
+    struct crowd *crowd = begin_with_epochs(false);
+    crowd_take(crowd, 0, "held", &(dlock_options){.expiry_ms = 60000, .auto_renew = true});
+    crowd_run(crowd, 1000);
+
+    names(0, 1, 0);
+    sentinel(1)->delay_ms = sentinel(2)->delay_ms = SLOW;
+    world_cut(crowd->world, ON_SENTINEL, NULL);
+    crowd_run(crowd, 3 * SLOW);
+    assert_int_equal(crowd->world->addresses[1].connects, 0);
+    assert_int_equal(granting_host(crowd), 0);
+    crowd_close(crowd);
+}
+
 /* One sentinel announces the last failover late and falls silent. Another reports the next one. */
 TEST(a_silent_witness_does_not_keep_us_on_a_lower_epoch)
 {
