@@ -63,6 +63,10 @@ WHAT IT DOES NOT
     2. It cannot protect a lock that the server loses through a failover, a restart without
        persistence, FLUSHALL or eviction. Set maxmemory-policy noeviction, and run `dlock doctor`.
     3. It cannot correct the server's clock. If the clock jumps forward, all leases expire early.
+       They also do if it runs over 1 % faster than the client's. With chrony, set maxslewrate 5000.
+    4. It cannot renew a lock while Sentinel or a cluster replaces a dead master. With their default
+       settings, that takes too long for the default lease of 30 s. Set auto_renew, and an expiry_ms
+       of 80000 with Sentinel, or 65000 in a cluster.
     docs/set-ups.md lists every case, and the settings that make each one rare.
 
 CONCEPTS
