@@ -18,6 +18,23 @@ async def charge(*words):
 send = clean_up = record
 """
 
+# Serves the view with ATOMIC_REQUESTS. Records whether the lock is still held after the commit.
+DJANGO_SITE = """
+import django.conf, django.http, django.test, django.urls
+
+def record_payment(order, fence):
+    transaction.on_commit(lambda: record(order, locks.locked(f"lock:orders:{order}")))
+    return django.http.HttpResponse()
+
+database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:", "ATOMIC_REQUESTS": True}
+django.conf.settings.configure(
+    ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="test", DATABASES={"default": database})
+django.setup()
+
+urlpatterns = [django.urls.path("orders/<int:order>", pay)]
+assert django.test.Client().post("/orders/7").status_code == 200
+"""
+
 
 def write_module(folder, server, recipe):
     (folder / "work").touch()
@@ -27,6 +44,13 @@ def write_module(folder, server, recipe):
 
 def work(folder):
     return [line.split() for line in (folder / "work").read_text().splitlines()]
+
+
+def test_a_django_view_commits_before_it_releases(locks, server, tmp_path):
+    write_module(tmp_path, server, samples(PAGE, "### A Django", "### A FastAPI") + DJANGO_SITE)
+    subprocess.run([sys.executable, "recipe.py"], cwd=tmp_path, check=True, timeout=PATIENCE)
+
+    assert work(tmp_path) == [["7", "True"]] and not locks.locked("lock:orders:7")
 
 
 def test_a_fastapi_endpoint(locks, server, tmp_path):
