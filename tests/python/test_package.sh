@@ -49,7 +49,10 @@ mkdir "$work/repository"
 cp -RP .gitignore LICENSE dlock.h cli python tools "$work/repository"
 (cd "$work/repository" && git init -q && git add . &&
     git -c user.name=test -c user.email= -c commit.gpgsign=false commit -qm test)
-pip install --target "$work/from-git" "git+file://$work/repository#subdirectory=python"
+requirement=$(block docs/python.md 'pip install "dlock @' | cut -d '"' -f 2 |
+    sed "s|<url>|file://localhost$work/repository|
+        s|<commit>|$(git -C "$work/repository" rev-parse HEAD)|")
+pip install --target "$work/from-git" "$requirement"
 check 'pip installs from a git URL' imports "$work/from-git"
 
 # pip unpacks each link as a file of text.
