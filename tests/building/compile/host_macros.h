@@ -41,6 +41,7 @@
 #define FAILED(result) ((result) < 0)
 
 /* Games and tools: `defer { ... };` runs at the end of the block. */
+/* NOLINTNEXTLINE(bugprone-macro-parentheses): a block follows */
 #define defer auto &&at_scope_end = scope_end_tag() + [&]()
 
 /* Leak checkers, and wrappers of system calls. As in those, the expansion is no plain name. */
