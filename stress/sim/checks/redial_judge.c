@@ -147,10 +147,20 @@ static bool may_be_redial(const struct world *world, const struct socket *socket
     return is_resumed && session->read_at == world->now && !socket->route.has_lock_commands;
 }
 
+/* Such a socket cannot be parked, and so is closed. */
+static bool times_out_within_reply(const struct world *world, const struct socket *socket)
+{
+    const int64_t timeout_us = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * MS;
+    int64_t waited_us = world->now - socket->session.sent_at;
+    bool is_due = waited_us >= timeout_us / 50 * 49 && waited_us <= timeout_us / 50 * 51;
+    return is_due && socket->down.stream.to > socket->down.stream.from;
+}
+
 static bool has_other_reason(const struct world *world, const struct socket *socket)
 {
     bool is_master = socket->session.replicas != REPLICAS_UNASKED;
-    return !is_master || !net_is_sound(socket) || may_abstain(world, socket);
+    return !is_master || times_out_within_reply(world, socket) || !net_is_sound(socket) ||
+           may_abstain(world, socket);
 }
 
 void judge_redial(struct world *world, const struct socket *socket)

@@ -67,6 +67,7 @@ void session_note_send(struct world *world, struct socket *socket)
     }
 
     socket->session.has_lost_bytes = socket->up.dead;
+    socket->session.sent_at = world->now;
     if (socket->session.awaits_since == 0) {
         socket->session.awaits_since = world->now;
     }

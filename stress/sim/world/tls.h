@@ -45,6 +45,7 @@ struct session {
     bool is_silenced;        /* by a fault of outages.c, which a new socket would escape */
     bool has_proxy;          /* which acknowledges all bytes                             */
     bool has_lost_bytes;     /* that the client has sent                                 */
+    int64_t sent_at;         /* the last send                                            */
     int64_t awaits_since;    /* the first send since the last read; 0 = none             */
     int64_t read_at;
     int64_t works_since;     /* for locks, without a timeout; 0 = it does not            */
