@@ -32,6 +32,7 @@ $(addprefix build/lua54/,$(TESTS) sim): build/lua54/%: build/lua54/model54.o \
     $$(filter-out build/debug/tests/harness/model/model.o,$$(call OBJECTS,debug,$$*))
 	$(Q)$(call LINK,debug,$*)
 $(LINKED:%=build/lua54/%): build/debug/$(LINKED_LIBRARY)
+$(LINKED_ENGINE:%=build/lua54/%): $(WORLDS:%=build/debug/%)
 $(LINKED_TLS:%=build/lua54/%): build/debug/$(TLS_LIBRARY)
 
 # matrix.sh runs programs without arguments.
