@@ -105,7 +105,8 @@ static void judge_seat_left(struct world *world, const struct order *order,
     }
 }
 
-/* Is it a script that only the end of a wait needs? A counted call's asks are its attempts. */
+/* Is it a script that only the end of a wait needs? A counted call's asks are its attempts. The undo
+ * of a first ask has no ticket, and follows no wait. */
 static bool ends_a_wait(struct world *world, const struct order *order, const struct scene *scene)
 {
     const struct hand *hand = hand_of(world, order->owner);
@@ -114,7 +115,8 @@ static bool ends_a_wait(struct world *world, const struct order *order, const st
         return !order->has_ticket && hand != NULL && hand->stepped_out &&
                hand->options.retry_count == 0;
     case COMMAND_GIVE_BACK:   /* later, a close releases the seats that have expired */
-        return holder_find(&scene->before, order->owner) == NULL && world->now < world->ends_at;
+        return order->has_ticket && holder_find(&scene->before, order->owner) == NULL &&
+               world->now < world->ends_at;
     default:
         return order->command == COMMAND_STEP_OUT;
     }

@@ -217,7 +217,12 @@ static void sentinel_learn(struct world *world, int number)
     int64_t away_until = most(server->down_until, server->stopped_until);
     int was = sentinel->names;
     if (world->now < away_until) {
+        bool lies = sentinel->learns_at == sentinel->lies_until;
         sentinel->learns_at = away_until + pick(world, 2 * SECOND);
+        if (lies) {   /* it comes back with its lie */
+            sentinel->lies_until = sentinel->learns_at;
+            hinder(world, ALL, 0, sentinel->lies_until);
+        }
         return;
     }
     sentinel->learns_at = NEVER;
