@@ -84,6 +84,11 @@ TEST(a_reply_that_is_under_way_at_the_timeout_is_no_outage)
         assert_no(dlock_acquire_all(set_up(kind, 300), locks, keys, 600, &far), locks,
                   DLOCK_TIMEOUT);
     }
+
+    /* The time ends during the first probes. */
+    const dlock_options brief = {.wait_ms = 599, .fail_open = true};
+    assert_no(dlock_acquire_all(set_up(ONE_SERVER, 300), locks, keys, 600, &brief), locks,
+              DLOCK_TIMEOUT);
 }
 
 TEST(probes_do_not_time_out_while_they_wait_for_their_turn)
