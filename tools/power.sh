@@ -115,7 +115,8 @@ run() {
     1) result=alarm ;;
     *) result=trouble ;;
     esac
-    if grep -qE 'name="(holders|fences|no protected|a lock|cancels,) [^>]*><failure' "$file.xml"; then
+    rules='holders|fences|no protected|a lock|cancels,'
+    if grep -qE "name=\"($rules) [^>]*><failure" "$file.xml"; then
         result=caught
     fi
     echo $result >"$file.result"

@@ -43,7 +43,7 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
     int64_t ends_us = shares ? holders->all[holders->count - 1].ends_us : holders->ends_us;
     int64_t lease_us = ends_us + MS - server_clock(server, world->now);
     int64_t slack_us = 20 * MS + 40 * server->latency_us + far_trips_us(world, 5);
-    slack_us += world->hot.stalls.most_us;   /* a step-out puts an ask off by a measured round trip */
+    slack_us += world->hot.stalls.most_us;   /* a step-out delays an ask by a measured round trip */
     int64_t pause = least(options->expiry_ms * MS, REASK_US);
     /* With one attempt, dlock_acquire_all looks at a busy key again after a pause of its own. */
     bool looks_again =
