@@ -105,8 +105,8 @@ static void judge_seat_left(struct world *world, const struct order *order,
     }
 }
 
-/* Is it a script that only the end of a wait needs? A counted call's asks are its attempts. The undo
- * of a first ask has no ticket, and follows no wait. */
+/* Is it a script that only the end of a wait needs? A counted call's asks are its attempts. The
+ * undo of a first ask has no ticket, and follows no wait. */
 static bool ends_a_wait(struct world *world, const struct order *order, const struct scene *scene)
 {
     const struct hand *hand = hand_of(world, order->owner);
