@@ -160,7 +160,7 @@ int worker_run(const struct work *work, int self, uint64_t birth)
     sigaction(SIGTERM, &action, NULL);
     me.style = style_of(work, self);
     if (!cancels_prepare()) {
-        complain("no timer: %s", strerror(errno));
+        complain("no signal handler: %s", strerror(errno));
         return 1;
     }
 

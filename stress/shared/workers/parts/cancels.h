@@ -6,9 +6,10 @@
 #include "stress/shared/workers/parts/state.h"
 
 #include <signal.h>
+#include <sys/time.h>
 
 enum {
-    CANCEL_SIGNAL = SIGURG,   /* a process that has no handler yet ignores it */
+    CANCEL_SIGNAL = SIGURG,   /* from a rival; ignored without a handler     */
     CANCEL_ONE_IN = 12,       /* of the acquires that may wait                */
     CANCEL_MAX_US = 20000
 };
@@ -24,7 +25,6 @@ enum moment {
 
 static struct {
     dlock_token token;
-    timer_t timer;
     enum moment moment;
     _Atomic int64_t at;   /* of the cancel; 0 = there was none */
     bool is_in_time;      /* the call cannot have had its result by then */
@@ -43,30 +43,35 @@ static void on_cancel_signal(int signal_number)
     cancel_now();
 }
 
-/* `how` is SIG_BLOCK or SIG_UNBLOCK. Outside an acquire, the signal would interrupt other calls. */
+static sigset_t cancel_signals(void)
+{
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, CANCEL_SIGNAL);
+    sigaddset(&signals, SIGALRM);
+    return signals;
+}
+
+/* `how` is SIG_BLOCK or SIG_UNBLOCK. Outside an acquire, a signal would interrupt other calls. */
 static void cancel_signal_mask(int how)
 {
-    sigset_t only;
-    sigemptyset(&only);
-    sigaddset(&only, CANCEL_SIGNAL);
-    pthread_sigmask(how, &only, NULL);
+    const sigset_t signals = cancel_signals();
+    pthread_sigmask(how, &signals, NULL);
 }
 
 /* Call this before the first thread starts. */
 static bool cancels_prepare(void)
 {
     struct sigaction action = {.sa_handler = on_cancel_signal, .sa_flags = SA_RESTART};
-    struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = CANCEL_SIGNAL};
     cancel_signal_mask(SIG_BLOCK);
-    return sigaction(CANCEL_SIGNAL, &action, NULL) == 0 &&
-           timer_create(CLOCK_MONOTONIC, &event, &cancel.timer) == 0;
+    return sigaction(CANCEL_SIGNAL, &action, NULL) == 0 && sigaction(SIGALRM, &action, NULL) == 0;
 }
 
-/* 0 stops the timer. */
+/* Less than a second; 0 stops the timer. timer_create() would need -lrt before glibc 2.34. */
 static void cancel_after(int64_t span_us)
 {
-    const struct itimerspec once = {.it_value = timespec_of(span_us)};
-    timer_settime(cancel.timer, 0, &once, NULL);
+    const struct itimerval once = {.it_value = {0, (suseconds_t)span_us}};
+    setitimer(ITIMER_REAL, &once, NULL);
 }
 
 static void cancel_draw(dlock_options *options)
@@ -86,10 +91,10 @@ static void cancel_draw(dlock_options *options)
 static void cancel_arm(void)
 {
     const struct timespec at_once = {0, 0};
-    sigset_t only;
-    sigemptyset(&only);
-    sigaddset(&only, CANCEL_SIGNAL);
-    (void)sigtimedwait(&only, NULL, &at_once);   /* one that was meant for an earlier call */
+    const sigset_t signals = cancel_signals();
+    while (sigtimedwait(&signals, NULL, &at_once) > 0) {
+        /* It was meant for an earlier call. */
+    }
 
     cancel.token = (dlock_token)DLOCK_INIT;
     atomic_store(&cancel.at, 0);
