@@ -1,5 +1,5 @@
-/* Finds out whether a server has denied a call because of the database. The library has one text
- * for every denial, which names only commands, keys and channels. */
+/* Finds out whether a server has denied a call because of the database. The library can name that
+ * cause only if SELECT fails, and it sends none for database 0. */
 #ifndef DATABASE_H
 #define DATABASE_H
 

@@ -63,7 +63,7 @@ void judge_timeout_result(struct world *world, const struct hand *hand, bool ans
 
     const char *outcome = hand->key != HOT_KEY ? "does not get a free key"
                           : answer             ? "goes on without the lock"
-                                               : "is told that the server is unreachable";
+                                               : "gets UNREACHABLE";
     find(world, "client %d.%d %s, although the server answers", hand->client->number, hand->number,
          outcome);
 }
