@@ -491,6 +491,21 @@ TEST(a_distant_server_keeps_its_idle_connection)
     assert_int_equal(the_world.connects, 1);
 }
 
+/* The last two replies lie unread, so neither says how far away the server is. */
+TEST(replies_that_lay_unread_do_not_make_a_distant_server_seem_near)
+{
+    dlock_factory *factory = set_up(ONE_SERVER, 300);
+    works_again(factory, "k");
+    assert_true(dlock_acquire(factory, &locks[1], "{k}2", ONCE));
+    assert_true(dlock_acquire(factory, &locks[2], "{k}3", ONCE));
+    assert_true(dlock_release_start(&locks[1], NULL, NULL));
+    assert_true(dlock_release_start(&locks[2], NULL, NULL));
+
+    world_sleep(&the_world, FROZEN);
+    assert_yes(dlock_acquire(factory, locks, "k", WITH(.wait_ms = 400)), locks);
+    assert_int_equal(the_world.connects, 1);
+}
+
 /* ------------------------------------------------------------------------------------- wait_ms */
 
 /* The servers fall silent before the call, during it, or never. */

@@ -347,6 +347,29 @@ TEST(old_votes_do_not_outvote_a_later_failover)
     pods_end();
 }
 
+/* PROMOTED was the master in epoch 0, which is all that S4 knows, and is so again in epoch 2. Only
+ * S3 knows that, and says so from a remembered address. S5 still names MASTER. */
+TEST(a_vote_from_before_two_failovers_does_not_speak_against_its_server)
+{
+    sentinels_begin(true);
+    dns.name = "s3";
+    crowd_take(&the_crowd, 0, "held", RENEWED);
+    sentinel_names(S4, PROMOTED, 0);
+    several_cut(S4, ANY_SIDE);
+    run(LEASE);
+
+    sentinel_names(S3, PROMOTED, 2);
+    several_cut(S3, ANY_SIDE);
+    run(PAUSE);
+    sentinel_announces(S3);
+    run(PAUSE);
+
+    int before = acquires_at(MASTER);
+    locks_at(PROMOTED);
+    assert_int_equal(acquires_at(MASTER), before);
+    pods_end();
+}
+
 /* Our sentinels are back at epoch 0, and have reconnected too. */
 TEST(a_foreign_sentinel_does_not_outdate_sentinels_that_were_set_up_again)
 {
