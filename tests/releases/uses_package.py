@@ -58,6 +58,24 @@ def use_keep():
     locks.acquire("short", wait=60).release()
 
 
+def use_several_keys():
+    with locks.acquire_all(["to", "from"], wait=60, lease=60, label="transfer") as both:
+        assert isinstance(both, dlock.LockGroup) and both.held and len(both) == 2
+        assert all(lock.fence > 0 for lock in both)
+        raises(dlock.Busy, locks.acquire_all, ["from", "other"])
+    locks.acquire_all(["from", "other"]).release()
+    raises(ValueError, locks.acquire_all, ["from", "from"])
+
+
+def use_inspect():
+    with locks.acquire("backup", label="nightly", lease=60) as lock:
+        info = locks.inspect("backup")
+        assert isinstance(info, dlock.Info)
+        assert (info.label, info.holders, info.waiters) == ("nightly", 1, 0)
+        assert info.fence == lock.fence and 0 < info.expires_in <= 60
+    assert locks.inspect("backup") is None
+
+
 def use_settings():
     raises(ValueError, dlock.Locks, "nonsense://")
     raises(TypeError, locks.acquire, 7)
@@ -80,11 +98,19 @@ async def use_asyncio():
     await lock.release_async()
     assert not await locks.locked_async("order")
 
+    async with locks.acquire_all_async(["to", "from"], wait=60) as both:
+        assert both.held and (await locks.inspect_async("to")).holders == 1
+    both = await locks.acquire_all_async(["to", "from"])
+    await both.release_async()
+    assert await locks.inspect_async("to") is None
+
 
 use_holders()
 use_mutex()
 use_threads()
 use_keep()
+use_several_keys()
+use_inspect()
 use_settings()
 asyncio.run(use_asyncio())
 locks.close()
