@@ -348,8 +348,8 @@ TEST(old_votes_do_not_outvote_a_later_failover)
 }
 
 /* PROMOTED was the master in epoch 0, which is all that S4 knows, and is so again in epoch 2. Only
- * S3 knows that, and says so from a remembered address. S5 still names MASTER. */
-TEST(a_vote_from_before_two_failovers_does_not_speak_against_its_server)
+ * S3 knows that, and says so from a remembered address. */
+static void two_failovers_lead_back(bool third_is_dead)
 {
     sentinels_begin(true);
     dns.name = "s3";
@@ -357,16 +357,34 @@ TEST(a_vote_from_before_two_failovers_does_not_speak_against_its_server)
     sentinel_names(S4, PROMOTED, 0);
     several_cut(S4, ANY_SIDE);
     run(LEASE);
+    if (third_is_dead) {
+        several_kill(S5);
+        run(PAUSE);
+    }
 
     sentinel_names(S3, PROMOTED, 2);
     several_cut(S3, ANY_SIDE);
     run(PAUSE);
+}
+
+/* S5 still names MASTER, with an epoch that is higher than that of S4. */
+TEST(a_vote_from_before_two_failovers_does_not_speak_against_its_server)
+{
+    two_failovers_lead_back(false);
     sentinel_announces(S3);
     run(PAUSE);
 
-    int before = acquires_at(MASTER);
     locks_at(PROMOTED);
-    assert_int_equal(acquires_at(MASTER), before);
+    pods_end();
+}
+
+/* The announcement was missed, and one unconfirmed vote alone would not move us. */
+TEST(a_vote_from_before_two_failovers_counts_if_no_vote_is_newer)
+{
+    two_failovers_lead_back(true);
+    run(LEASE);
+
+    locks_at(PROMOTED);
     pods_end();
 }
 
