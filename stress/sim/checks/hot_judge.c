@@ -33,13 +33,20 @@ static bool stays_in_line(const struct hand *hand)
            strcmp(hand->ticket, lock_owner(hand->lock)) == 0;
 }
 
+/* Two waiters that came in the same microsecond can have one score, and their owners then decide.
+ * So they may swap places when they return with that score and new owners, after a reconnect. */
+static bool have_returned_tied(const struct hand *one, const struct hand *other)
+{
+    return one->returned_with > 0 && one->returned_with == other->returned_with;
+}
+
 /* A waiter that has stepped out keeps its number, because it may return to its old place. */
 static void judge_turn(struct world *world, const struct hand *served, const struct scene *scene)
 {
     for (int i = 0; i < world->client_count * HANDS; i++) {
         const struct hand *other = &world->clients[i / HANDS].hands[i % HANDS];
         bool came_earlier = served->arrival == 0 || other->arrival < served->arrival;
-        if (came_earlier && stays_in_line(other) &&
+        if (came_earlier && stays_in_line(other) && !have_returned_tied(served, other) &&
             holder_find(&scene->after, lock_owner(other->lock)) == NULL) {
             find(world, "client %d.%d has overtaken client %d.%d, which stayed in line",
                  served->client->number, served->number, other->client->number, other->number);
@@ -52,6 +59,9 @@ static void note_arrival(struct world *world, const struct order *order)
     struct hand *hand = order->command == COMMAND_ASK ? hand_of(world, order->owner) : NULL;
     if (hand != NULL && hand->lined_up && hand->arrival == 0) {
         hand->arrival = ++world->hot.arrivals;
+    }
+    if (hand != NULL) {
+        hand->returned_with = order->score;
     }
 }
 
