@@ -149,7 +149,7 @@ TEST(a_dropped_future_does_not_wait_for_the_result_thread)
     }
     SOON(!s.has("k"));
     stage = 2;
-    for (int i = 0; i < 100; i++) {   /* the result thread may still have the promise */
+    for (int i = 0; i < 1000; i++) {   /* the result thread may still have the promise */
         CHECK(locks.acquire_async("k").future().wait_for(ms(AMPLE_MS)) ==
               std::future_status::ready);
         CHECK(!s.has("k"));
