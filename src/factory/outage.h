@@ -10,7 +10,8 @@
  * It is old     if a test has been due for a second, and no call has come. Nothing is known about
  *               the server then, so each call tries it.
  * It ends       when the server replies, when a wrong server answers in its place, or when the key
- *               turns out to have another master. */
+ *               turns out to have another master. In a cluster, only a reply that serves a lock
+ *               counts, because a master of a cluster that is down still answers a greeting. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"

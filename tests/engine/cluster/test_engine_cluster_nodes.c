@@ -1,6 +1,9 @@
 /* Nodes of a cluster fail over, die, leave, and come back at other addresses. */
 #include "tests/engine/cluster/cluster.h"
 
+#include "tests/engine/bursts.h"
+#include "tests/engine/cluster/healed.h"
+
 /* Its host is gone: neither a command nor a new connection gets a reply. */
 static void vanish(int server)
 {
@@ -289,21 +292,20 @@ TEST(fail_open_calls_use_a_master_again_once_it_has_replied)
     servers_end();
 }
 
-#define FAILS_OPEN (&(dlock_options){.fail_open = true})
-
 /* HOME has had an outage, and works again. A ghost holds its key "c". */
 static void outage_has_passed(bool is_doubted)
 {
     cluster_begin(1);
     works_again(the_crowd.factories[0], "a");
-    if (is_doubted) {
-        several_kill(HOME);
-    }
-    world_switches(on(HOME))->out_of_memory = true;
+    several_kill(HOME);
     assert_true(dlock_is_degraded(&crowd_take(&the_crowd, 0, "k", FAILS_OPEN)->lock));
 
     several_start(HOME);
-    world_switches(on(HOME))->out_of_memory = false;
+    if (!is_doubted) {   /* a redirection ends the doubt, and an error does not end the outage */
+        several_answer(HOME, ASK, SAYS_LATER);
+        struct call *call = ask_for(0, ONCE);
+        assert_fails(BOUND, call, DLOCK_UNREACHABLE);
+    }
     ghost_hold(on(HOME), "c", AGES);
     run(DLOCKI_OUTAGE_MS);
 }

@@ -3,6 +3,7 @@
 #define CONNECTION_OUTAGES
 
 #include "tests/engine/connection/troubles.h"
+#include "tests/engine/bursts.h"
 
 static const dlock_options open_anyway = {.expiry_ms = 10000, .fail_open = true};
 
@@ -225,6 +226,89 @@ TEST(a_server_that_says_later_is_asked_by_everybody, PLAIN)
     assert_false(dlock_is_degraded(&lock));
     assert_yes(dlock_release(&lock), &lock);
     world_close_clean(world, factory);
+}
+
+/* ------------------------------------------------------------------------------- old evidence */
+
+/* One call has met the outage. */
+static struct crowd *crowd_in_outage(void (*fault)(struct world *), const dlock_config *config)
+{
+    struct crowd *crowd = crowd_begin(0, LATENCY);
+    crowd_join(crowd, &fake_kernel, config);
+    fault(crowd->world);
+    assert_true(dlock_is_degraded(&crowd_take(crowd, 0, "k", &open_anyway)->lock));
+    return crowd;
+}
+
+static void crowd_recovers(struct crowd *crowd)
+{
+    outage_ends(crowd->world);
+    crowd_run(crowd, 3000);
+    crowd_close(crowd);
+}
+
+TEST(a_burst_after_a_rest_asks_the_server, PLAIN)
+{
+    static const int64_t rests_ms[] = {2000, 10000, 300000};
+    for (size_t i = 0; i < 2 * COUNT(rests_ms); i++) {
+        struct crowd *crowd = crowd_in_outage(i % 2 == 0 ? server_dies : server_stops, NULL);
+        outage_ends(crowd->world);
+        world_sleep(crowd->world, rests_ms[i / 2]);
+
+        assert_int_equal(burst_degraded("k"), 0);
+        crowd_close(crowd);
+    }
+}
+
+/* The event loop was blocked, so it finds the timeout only after the rest. */
+TEST(a_timeout_that_is_noticed_late_lets_no_call_skip, PLAIN)
+{
+    struct crowd *crowd = crowd_begin(1, LATENCY);
+    world_fault(crowd->world, FAULT_DEAF, DLOCKI_COMMAND_ASK);
+    struct call *first = crowd_acquire(crowd, 0, "k", &open_anyway);
+    crowd_run(crowd, 100);
+    world_sleep(crowd->world, 10000);
+    crowd_finish(crowd, first);
+
+    assert_int_equal(burst_degraded("k"), 0);
+    crowd_close(crowd);
+}
+
+TEST(the_mere_start_of_a_test_does_not_renew_an_outage, PLAIN)
+{
+    struct crowd *crowd = crowd_in_outage(server_dies, NULL);
+    outage_ends(crowd->world);
+    crowd_run(crowd, 1900);
+    dlock_cancel(&crowd_acquire(crowd, 0, "k", &open_anyway)->lock);
+    crowd_run(crowd, 200);
+
+    assert_int_equal(burst_degraded("k"), 0);
+    crowd_close(crowd);
+}
+
+/* No test ends within these seconds, and one more is cancelled as soon as it has begun. */
+TEST(unanswered_tests_keep_an_outage_with_a_long_timeout, PLAIN)
+{
+    struct crowd *crowd =
+        crowd_in_outage(server_stops, &(dlock_config){.command_timeout_ms = 9000});
+    for (int second = 0; second < 6; second++) {
+        crowd_run(crowd, 1000);
+        dlock_cancel(&crowd_acquire(crowd, 0, "k", &open_anyway)->lock);
+        crowd_run(crowd, 0);
+        assert_int_equal(burst_delayed("k"), 1);
+    }
+    crowd_recovers(crowd);
+}
+
+TEST(after_a_rest_only_one_burst_waits_for_a_hung_server, PLAIN)
+{
+    struct crowd *crowd = crowd_in_outage(server_stops, NULL);
+    world_sleep(crowd->world, 10000);
+    assert_int_equal(burst_delayed("k"), BURST);
+
+    crowd_until(crowd, crowd->call_count);
+    assert_int_equal(burst_delayed("k"), 0);
+    crowd_recovers(crowd);
 }
 
 #endif /* CONNECTION_OUTAGES */

@@ -412,15 +412,19 @@ static const char *identify(char *host, size_t size)
     return "job";
 }
 
-/* One name for each connection, and none after a proxy has hung up on it. No call fails for it. */
-TEST(the_factorys_own_name_comes_after_its_first_lock)
+static dlock_factory *begin_with_own_name(const dlock_config *config)
 {
     static dlocki_kernel named;
     named = fake_kernel;
     named.identify = identify;
+    return crowd_join(crowd_begin(0, LATENCY), &named, config);
+}
+
+/* One name for each connection, and none after a proxy has hung up on it. No call fails for it. */
+TEST(the_factorys_own_name_comes_after_its_first_lock)
+{
     for (int proxy = 0; proxy <= 2; proxy++) {
-        crowd_begin(0, LATENCY);
-        dlock_factory *factory = crowd_join(&the_crowd, &named, NULL);
+        dlock_factory *factory = begin_with_own_name(NULL);
         assert_true(factory != NULL && strstr(factory->own_name, ":web_1:") != NULL);
         if (proxy == 1) {
             world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SETNAME)->times = 0;
@@ -434,6 +438,35 @@ TEST(the_factorys_own_name_comes_after_its_first_lock)
         assert_int_equal(seen_count(DLOCKI_COMMAND_SETNAME), 1);
         scene_end();
     }
+}
+
+/* The first reply lies unread, so the name is sent on a connection that has ended long ago. */
+TEST(the_end_of_an_idle_connection_is_not_blamed_on_the_name)
+{
+    dlock_factory *factory = begin_with_own_name(NULL);
+    dlock_lock lock = DLOCK_INIT;
+    reply_late(ASK, 500);
+    assert_false(dlock_acquire(factory, &lock, "k", &(dlock_options){.wait_ms = 300}));
+    world_sleep(&the_world, 5000);
+    world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SETNAME);
+
+    (void)pair_ms(factory, "k");
+    assert_int_equal(seen_count(DLOCKI_COMMAND_SETNAME), 2);
+    scene_end();
+}
+
+/* Its connections look idle, because each reply takes over a second. */
+TEST(a_slow_proxy_hangs_up_on_the_name_only_twice)
+{
+    dlock_factory *factory = begin_with_own_name(&(dlock_config){.command_timeout_ms = 9000});
+    the_world.latency_ms = 600;
+    world_fault(&the_world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SETNAME)->times = 0;
+
+    for (int i = 0; i < 4; i++) {
+        (void)pair_ms(factory, "k");
+    }
+    assert_int_equal(seen_count(DLOCKI_COMMAND_SETNAME), 2);
+    scene_end();
 }
 
 TEST(a_full_server_is_named_as_the_reason_for_polling)

@@ -210,6 +210,20 @@ TEST(a_server_that_wants_a_certificate_is_heard)
     }
 }
 
+TEST(a_refused_handshake_is_no_outage)
+{
+    struct world *world;
+    dlock_factory *factory = one_begin(&world, versions[0]);
+    SSL_CTX_set_verify(server_tls, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+
+    const dlock_options options = {.fail_open = true};
+    for (int i = 0; i < 3; i++) {
+        dlock_lock lock = DLOCK_INIT;
+        assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_REFUSED);
+    }
+    world_close_clean(world, factory);
+}
+
 /* OpenSSL's queue of errors is the thread's, and what lies in it need not be ours. */
 TEST(errors_of_the_program_are_its_own)
 {

@@ -67,6 +67,20 @@ TEST(a_name_with_only_replicas_is_tried_once_and_reported)
     }
 }
 
+TEST(a_former_replica_is_tried_again_after_a_rest)
+{
+    for (int master = 0; master < 3; master++) {
+        struct crowd *crowd = begin(3, NO_MASTER);
+        crowd_finish(crowd, crowd_acquire(crowd, 0, "k", &one_attempt));
+        world_cut(crowd->world, ANY_SIDE, NULL);
+        crowd_run(crowd, 10000);
+
+        promote(crowd->world, master);
+        crowd_take(crowd, 0, "k", &one_attempt);
+        crowd_close(crowd);
+    }
+}
+
 /* These replicas have none of the master's data. A read gets no error from them. */
 /* It accepts writes, and a script may not call INFO. So only the handshake shows what it is. */
 TEST(a_replica_is_not_believed_that_the_lock_is_free)

@@ -480,6 +480,27 @@ TEST(several_frozen_servers_leave_time_for_the_last)
     pods_end();
 }
 
+/* All have failed, and one recovers. In half of the rounds, nothing drives the resting factory. */
+TEST(a_frozen_server_does_not_hide_one_that_has_failed_long_ago)
+{
+    for (int i = 0; i < 6; i++) {
+        pods_build(3, 3);
+        for (int server = 0; server < 3; server++) {
+            several_stop(server);
+        }
+        dns_join("redis://db");
+        struct call *waiter = ask_for(0, &(dlock_options){.wait_ms = 5000});
+        assert_fails(3 * BOUND, waiter, DLOCK_UNREACHABLE);
+
+        several_continue(i / 2);
+        the_crowd.stopped[0] = i % 2 == 0;
+        run(10000);
+        the_crowd.stopped[0] = false;
+        locks_at(i / 2);
+        pods_end();
+    }
+}
+
 TEST(a_sentinel_at_the_first_address_does_not_hide_the_server)
 {
     pods_build(2, 2);

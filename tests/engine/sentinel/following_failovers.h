@@ -3,6 +3,7 @@
 #define SENTINEL_FOLLOWING_FAILOVERS
 
 #include "tests/engine/sentinel/sentinels.h"
+#include "tests/engine/bursts.h"
 
 TEST(news_of_our_master_are_followed_and_no_others)
 {
@@ -135,6 +136,41 @@ TEST(a_failover_back_to_the_same_address_is_noticed)
     assert_yes(call->answer, &call->lock);
     crowd_release(call);
     crowd_run(crowd, 2 * LATENCY);
+    crowd_close(crowd);
+}
+
+static struct crowd *begin_in_outage(void)
+{
+    struct crowd *crowd = begin();
+    crowd->world->addresses[0].now_errno = ECONNREFUSED;
+    assert_int_equal(burst_degraded("k"), BURST);
+    assert_int_equal(burst_delayed("k"), 0);
+    return crowd;
+}
+
+TEST(an_outage_ends_when_its_master_is_replaced)
+{
+    struct crowd *crowd = begin_in_outage();
+    move_to(crowd->world, 1);
+    model_publish(sentinel(0)->model, "+switch-master", "led host0 6379 host1 6379");
+    crowd_run(crowd, 2 * LATENCY);
+
+    assert_int_equal(burst_degraded("k"), 0);
+    crowd_close(crowd);
+}
+
+/* No connection to the master is tried, so only the end of a call shows the silence. */
+TEST(an_old_outage_begins_again_if_the_sentinels_are_gone_too)
+{
+    struct crowd *crowd = begin_in_outage();
+    for (int i = 0; i < SENTINELS; i++) {
+        sentinel(i)->delay_ms = DLOCKI_NEVER;
+    }
+    world_cut(crowd->world, ANY_SIDE, NULL);
+    crowd_run(crowd, 10000);
+
+    assert_int_equal(burst_degraded("k"), BURST);
+    assert_int_equal(burst_delayed("k"), 0);
     crowd_close(crowd);
 }
 
