@@ -362,7 +362,7 @@ TEST(a_refused_key_does_not_prolong_the_outage_of_its_master)
 TEST(a_stuck_slot_is_no_outage_of_its_master)
 {
     static const dlock_options options = {.fail_open = true};
-    cluster_begin(1);
+    works_again(cluster_begin(1), "c");
     move_begin(TARGET);
     assert_true(dlock_is_degraded(&crowd_take(&the_crowd, 0, "k", &options)->lock));
     assert_false(dlock_is_degraded(&crowd_take(&the_crowd, 0, "c", &options)->lock));

@@ -132,8 +132,10 @@ TEST(no_call_skips_a_master_after_a_stranger_has_ended_its_outage)
     assert_degrades();
     several_start(HOME);
     make_plain(HOME);
-    run(BOUND);
-    assert_rejected(HOME, DLOCK_UNREACHABLE, "in no cluster");
+    run(DLOCKI_OUTAGE_MS);
+    struct call *test = ask_for(0, OPEN);
+    assert_fails(PAUSE, test, DLOCK_UNREACHABLE);
+    assert_mentions(dlock_why(&test->lock)->text, "in no cluster");
 
     struct call *first = ask_for(0, OPEN);
     struct call *second = ask_for(0, OPEN);
