@@ -359,14 +359,16 @@ TEST(a_refused_key_does_not_prolong_the_outage_of_its_master)
     servers_end();
 }
 
+/* The importer says TRYAGAIN, or the master does, because it has the fence of an earlier lock. */
 TEST(a_stuck_slot_is_no_outage_of_its_master)
 {
-    static const dlock_options options = {.fail_open = true};
-    works_again(cluster_begin(1), "c");
-    move_begin(TARGET);
-    assert_true(dlock_is_degraded(&crowd_take(&the_crowd, 0, "k", &options)->lock));
-    assert_false(dlock_is_degraded(&crowd_take(&the_crowd, 0, "c", &options)->lock));
-    servers_end();
+    for (int has_fence = 0; has_fence < 2; has_fence++) {
+        works_again(cluster_begin(1), has_fence ? "k" : "c");
+        move_begin(TARGET);
+        goes_on_without_lock();
+        assert_int_equal(burst_degraded("c"), 0);
+        servers_end();
+    }
 }
 
 TEST(a_cut_connection_does_not_send_a_release_to_a_dead_node)
