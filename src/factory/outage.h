@@ -40,6 +40,14 @@ static void dlocki_outage_begin(dlocki_outage *outage, int64_t now, int64_t dead
     outage->silent_until = dlocki_most(outage->silent_until, until);
 }
 
+/* For a silence that would begin no outage by itself. */
+static void dlocki_outage_renew(dlocki_outage *outage, int64_t now, int64_t deadline)
+{
+    if (dlocki_outage_exists(outage)) {
+        dlocki_outage_begin(outage, now, deadline);
+    }
+}
+
 static inline void dlocki_outage_end(dlocki_outage *outage)
 {
     outage->silent_until = 0;
@@ -83,28 +91,29 @@ static bool dlocki_ends_in_silence(const dlocki_record *lock, const dlocki_event
 /* A test that was cancelled while it waited still counts, or else callers with short deadlines
  * would all wait for a hung server. After any other result, the next call tests the server. */
 static void dlocki_outage_conclude(dlocki_outage *outage, const dlocki_record *lock,
-                                   const dlocki_event *in, int phase)
+                                   const dlocki_event *in, int phase, int64_t detour_ms)
 {
-    bool has_waited = in->now - lock->_began_at >= DLOCKI_QUIET_MS;
+    bool has_waited = in->now - lock->_began_at > detour_ms;
     bool was_unanswered = in->kind == DLOCKI_EVENT_CANCEL && has_waited;
 
-    if (dlocki_outage_exists(outage) && dlocki_ends_in_silence(lock, in, phase)) {
-        dlocki_outage_begin(outage, in->now, lock->_deadline);
+    if (dlocki_ends_in_silence(lock, in, phase)) {
+        dlocki_outage_renew(outage, in->now, lock->_deadline);
     } else if (!was_unanswered) {
         outage->tested_until = 0;
     }
 }
 
 /* An attempt is about to enter this phase, and its key now belongs to the server of `current`. If
- * one key has left a master, so may all the others. */
+ * one key has left a master, so may all the others. `detour_ms` is the time that the attempt needs
+ * to get past a guide, or 0 if it waits at the server itself. */
 static void dlocki_outage_follow(const dlocki_outage *current, dlocki_record *lock,
-                                 const dlocki_event *in, int phase)
+                                 const dlocki_event *in, int phase, int64_t detour_ms)
 {
     if (current != lock->_outage || dlocki_slot_is_moving(lock)) {
         dlocki_outage_end(lock->_outage);
         lock->_outage = NULL;
     } else if (!DLOCKI_ACQUIRES(phase)) {
-        dlocki_outage_conclude(lock->_outage, lock, in, phase);
+        dlocki_outage_conclude(lock->_outage, lock, in, phase, detour_ms);
         lock->_outage = NULL;
     }
 }

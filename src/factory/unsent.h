@@ -94,3 +94,13 @@ static inline void dlocki_unsent_sort(dlocki_node *node)
         dlocki_asks_sort(&node->unsent[DLOCKI_QUEUEING]);
     }
 }
+
+static inline bool dlocki_has_unsent(const dlocki_node *node)
+{
+    for (int i = 0; i < DLOCKI_UNSENT_LISTS; i++) {
+        if (node->unsent[i].first != NULL) {
+            return true;
+        }
+    }
+    return false;
+}

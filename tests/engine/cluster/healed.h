@@ -79,13 +79,9 @@ TEST(a_master_that_replies_with_an_error_is_not_skipped)
     servers_end();
 }
 
-/* Each call is cancelled after 300 ms. */
-TEST(cancelled_tests_keep_the_outage_of_a_hung_master)
+/* Calls come for 10 s, and each is cancelled after 300 ms. Returns how many have waited that long. */
+static int impatient_calls_cancelled(void)
 {
-    works_again(cluster_begin(1), "k");
-    several_stop(HOME);
-    goes_on_without_lock();
-
     int cancelled = 0;
     for (int64_t end = the_world.now + 10000; the_world.now < end; run(100)) {
         struct call *call = ask_for(0, FAILS_OPEN);
@@ -94,10 +90,54 @@ TEST(cancelled_tests_keep_the_outage_of_a_hung_master)
             cancelled++;
         }
     }
-    assert_in_range(cancelled, 5, 10);
+    return cancelled;
+}
+
+TEST(cancelled_tests_keep_the_outage_of_a_hung_master)
+{
+    works_again(cluster_begin(1), "k");
+    several_stop(HOME);
+    goes_on_without_lock();
+    assert_in_range(impatient_calls_cancelled(), 5, 10);
 
     several_continue(HOME);
     run(BOUND);
+    servers_end();
+}
+
+/* The master hangs, or its host is gone. No call waits long enough to fail. */
+TEST(a_timeout_resumes_an_old_outage_for_callers_that_cancel)
+{
+    for (int is_gone = 0; is_gone < 2; is_gone++) {
+        works_again(cluster_begin(1), "k");
+        several_stop(HOME);
+        server_at(HOME)->delay_ms = is_gone ? DLOCKI_NEVER : 0;
+        goes_on_without_lock();
+        run(3000);
+        assert_in_range(impatient_calls_cancelled(), 5, 14);
+
+        several_kill(HOME);
+        servers_end();
+    }
+}
+
+/* SEED is the guide, and the new master. Each test is cancelled before its reply arrives. */
+TEST(a_test_that_is_cancelled_at_a_distant_guide_shows_no_silence)
+{
+    dlock_factory *factory = cluster_begin(1);
+    the_world.latency_ms = 20;
+    works_again(factory, "b");
+    several_kill(HOME);
+    goes_on_without_lock();
+    fail_over(HOME, SEED);
+
+    for (int i = 0; i < 30; i++) {
+        struct call *call = ask_for(0, FAILS_OPEN);
+        run(30);
+        dlock_cancel(&call->lock);
+        run(70);
+    }
+    assert_int_equal(burst_degraded("c"), 0);
     servers_end();
 }
 

@@ -300,6 +300,19 @@ TEST(unanswered_tests_keep_an_outage_with_a_long_timeout, PLAIN)
     crowd_recovers(crowd);
 }
 
+TEST(tests_that_are_soon_cancelled_keep_an_outage, PLAIN)
+{
+    struct crowd *crowd = crowd_in_outage(server_stops, NULL);
+    for (int second = 0; second < 6; second++) {
+        crowd_run(crowd, 1200);
+        struct call *test = crowd_acquire(crowd, 0, "k", &open_anyway);
+        crowd_run(crowd, 5);
+        dlock_cancel(&test->lock);
+        assert_int_equal(burst_delayed("k"), 0);
+    }
+    crowd_recovers(crowd);
+}
+
 TEST(after_a_rest_only_one_burst_waits_for_a_hung_server, PLAIN)
 {
     struct crowd *crowd = crowd_in_outage(server_stops, NULL);

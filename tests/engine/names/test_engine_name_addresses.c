@@ -501,6 +501,20 @@ TEST(a_frozen_server_does_not_hide_one_that_has_failed_long_ago)
     }
 }
 
+/* The wait for the frozen master is no rest, so the second call does not return to it. */
+TEST(a_long_timeout_does_not_make_a_replica_news)
+{
+    pods_build(2, 2);
+    several_stop(0);
+    world_switches(on(1))->read_only = true;
+    join("redis://db", &(dlock_config){.command_timeout_ms = 3000, .connect_timeout_ms = 20000});
+
+    crowd_finish(&the_crowd, ask_for(0, ONCE));
+    struct call *call = ask_for(0, ONCE);
+    assert_fails(SETTLE + PAUSE, call, DLOCK_UNREACHABLE);
+    pods_end();
+}
+
 TEST(a_sentinel_at_the_first_address_does_not_hide_the_server)
 {
     pods_build(2, 2);
