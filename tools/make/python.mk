@@ -11,7 +11,8 @@ NEEDS_python_tests := $(NEEDS_python) $(NEEDS_redis) $(NEEDS_certificates) gcc=g
     mypy=mypy pytest.py=python3-pytest gevent.py=python3-gevent eventlet.py=python3-eventlet \
     uwsgi_python3=uwsgi-plugin-python3 gunicorn.py=python3-gunicorn uvicorn.py=python3-uvicorn \
     fastapi.py=python3-fastapi celery.py=python3-celery redis.py=python3-redis \
-    apscheduler.py=python3-apscheduler django.py=python3-django strace=strace $(NEEDS_redis_cli)
+    apscheduler.py=python3-apscheduler django.py=python3-django uvloop.py=python3-uvloop \
+    twine=twine strace=strace $(NEEDS_redis_cli)
 
 PYTHON_SUITES := 'tests/python/test_package.sh build/debug/any' tests/python/test_package_asan.sh
 

@@ -110,6 +110,35 @@ def test_an_exit_after_an_interruption_releases(server):
     """)
 
 
+@pytest.mark.parametrize("library", ["asyncio", "uvloop"])
+def test_an_exit_in_an_event_loop_keeps_unless_it_is_from_a_callback(server, library):
+    server.run("""
+        import asyncio, contextlib, signal
+
+        def is_kept(start):
+            with contextlib.closing(new_event_loop()) as loop:
+                with contextlib.suppress(SystemExit), locks.acquire("key", keep=1000):
+                    loop.run_until_complete(start(loop) or loop.create_future())
+            return server("del", "key") == "1"
+
+        async def task(loop):
+            sys.exit(0)
+
+        async def thread(loop):
+            await loop.run_in_executor(None, sys.exit)
+
+        def handler(loop):
+            loop.add_signal_handler(signal.SIGTERM, sys.exit, 0)
+            loop.call_soon(signal.raise_signal, signal.SIGTERM)
+
+        def timer(loop):
+            loop.call_later(0.01, lambda: sys.exit(0))
+
+        kept = list(filter(is_kept, [task, thread, handler, timer]))
+        assert kept == [task, thread], kept
+    """, first=f"from {library} import new_event_loop")
+
+
 def test_anything_else_releases(locks, server):
     for end in KeyError(), SystemExit(1), SystemExit(0.0), SystemExit("failed"), GeneratorExit():
         with pytest.raises(type(end)), locks.acquire("key", keep=1000):
