@@ -49,12 +49,14 @@ def encode_key(key: str | bytes) -> bytes:
     return encoded
 
 
-def encode_keys(keys: Iterable[str | bytes]) -> list[bytes]:
-    """A str is iterable too, and would lock each of its characters."""
+def encode_keys(keys: Iterable[str | bytes]) -> dict[bytes, str | bytes]:
+    """Maps each encoded key to the given one, in the given order."""
+    # A str is iterable too, and would lock each of its characters.
     if isinstance(keys, (str, bytes, bytearray)) or not isinstance(keys, Iterable):
         raise wrong_type("keys", "a list or another iterable of keys", keys)
 
-    encoded = [encode_key(key) for key in itertools.islice(keys, KEYS_MAX + 1)]
+    given = list(itertools.islice(keys, KEYS_MAX + 1))
+    encoded = [encode_key(key) for key in given]
     if not 1 <= len(encoded) <= KEYS_MAX:
         raise ValueError(f"keys must have 1 to {KEYS_MAX} keys.")
 
@@ -62,7 +64,7 @@ def encode_keys(keys: Iterable[str | bytes]) -> list[bytes]:
     for key, following in zip(ordered, ordered[1:]):
         if key == following:
             raise ValueError(f"keys has {key_text(key)} twice, so the call would wait for itself.")
-    return encoded
+    return dict(zip(encoded, given))
 
 
 def milliseconds(name: str, seconds: float, least: float = 0, most: float = math.inf) -> int:
