@@ -1,6 +1,7 @@
 """The recipes of docs/python.md, with the real frameworks."""
 import subprocess
 import sys
+import textwrap
 
 from support import PATIENCE, ask_web_server, running_program, samples, until
 
@@ -35,6 +36,20 @@ urlpatterns = [django.urls.path("orders/<int:order>", pay)]
 assert django.test.Client().post("/orders/7").status_code == 200
 """
 
+# Django ignores non_atomic_requests on a method. The second path has the page's remedy.
+DJANGO_CLASS = """
+import django.views, unittest
+
+class Pay(django.views.View):
+{method}
+urlpatterns += [
+    django.urls.path("pasted/<int:order>", Pay.as_view()),
+    django.urls.path("mended/<int:order>", transaction.non_atomic_requests(Pay.as_view()))]
+with unittest.TestCase().assertRaisesRegex(RuntimeError, "durable"):
+    django.test.Client().post("/pasted/8")
+assert django.test.Client().post("/mended/9").status_code == 200
+"""
+
 
 def write_module(folder, server, recipe):
     (folder / "work").touch()
@@ -47,10 +62,12 @@ def work(folder):
 
 
 def test_a_django_view_commits_before_it_releases(locks, server, tmp_path):
-    write_module(tmp_path, server, samples(PAGE, "### A Django", "### A FastAPI") + DJANGO_SITE)
+    recipe = samples(PAGE, "### A Django", "### A FastAPI")
+    method = textwrap.indent(recipe.replace("def pay(", "def post(self, "), "    ")
+    write_module(tmp_path, server, recipe + DJANGO_SITE + DJANGO_CLASS.format(method=method))
     subprocess.run([sys.executable, "recipe.py"], cwd=tmp_path, check=True, timeout=PATIENCE)
 
-    assert work(tmp_path) == [["7", "True"]] and not locks.locked("lock:orders:7")
+    assert work(tmp_path) == [["7", "True"], ["9", "True"]] and not locks.locked("lock:orders:7")
 
 
 def test_a_fastapi_endpoint(locks, server, tmp_path):
