@@ -16,6 +16,7 @@ files() {
     works "$c: two files, C and C++" unit_with.c unit_without.cc
     works "$c: two files, C++ and C" unit_with.cc unit_without.c
     works "$c: two files, C++ and C++" unit_with.cc unit_without.cc
+    works "$c: two files, C and C++ inside extern \"C\"" unit_with.c wrapped.cc
     works "$c: two files, DLOCK_STATIC in both" static_one.c static_two.c
     works "$c: two files, another DLOCK_KEY_MAX is noticed" unit_with.c key_max.c
     works "$c: included again and again" twice.c

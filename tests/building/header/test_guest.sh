@@ -21,6 +21,17 @@ macros="-DDLOCK_TLS -include $here/host_macros.h"
 accepts 'C after the macros of others' "gcc $macros"
 accepts 'C++ after the macros of others' "g++ -xc++ -std=c++20 $macros"
 
+# wraps COMPILER FLAGS
+wraps() {
+    # shellcheck disable=SC2086 # flags are words
+    run 120 $1 $2 -fsyntax-only -I. $HIREDIS_CFLAGS "$here/wrapped.cc"
+    check "$1 inside extern \"C\": $2" is "$status" 0
+}
+wraps g++ -std=c++11
+wraps clang++ '-std=c++11 -DDLOCK_CXX'
+wraps clang++ '-std=c++11 -DDLOCK_IMPLEMENTATION'
+wraps g++ '-std=c++20 -DDLOCK_CXX -DDLOCK_IMPLEMENTATION -DDLOCK_TLS'
+
 both='-Werror -Wall -Wextra -Wpedantic -Wconversion -Wsign-conversion -Wshadow -Wcast-qual
     -Wcast-align=strict -Wswitch-enum -Wswitch-default -Wundef -Wpadded -Wmissing-declarations
     -Wredundant-decls -Wformat=2 -Wlogical-op -Wduplicated-branches -Wunused-macros'
