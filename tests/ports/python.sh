@@ -1,5 +1,6 @@
 #!/bin/sh
-# Builds a wheel with conda-forge's newest Python, and uses it there and on the oldest.
+# Builds a wheel with conda-forge's newest Python, and uses it there and on the oldest. It also
+# installs the package with uv, which Debian does not have.
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
@@ -9,6 +10,7 @@ export LDSHARED="$CC -shared"
 
 oldest=$(sh tools/packages/conda.sh python 3.9) &&
     newest=$(sh tools/packages/conda.sh python 3.15) &&
+    uv=$(sh tools/packages/conda.sh uv 0.12.21) &&
     threaded=$(sh tools/packages/conda.sh python-freethreading 3.14) || exit 1
 
 # Only the oldest comes with setuptools.
@@ -40,6 +42,39 @@ for python in "$oldest" "$newest"; do
     check "$version: the calls work" is "$status $(cat "$out")" '0 finalized with the lock'
     check "$version: the exit releases" is "$(redis exists until-exit)" 0
 done
+
+# --- uv
+
+# The extension is never loaded, so a compiler that writes empty files saves the time.
+cat >"$work/cc" <<'END'
+#!/bin/sh
+while [ $# -gt 1 ]; do
+    [ "$1" != -o ] || : >"$2"
+    shift
+done
+END
+chmod +x "$work/cc"
+mkdir "$work/checkout" "$work/app"
+cp -RP dlock.h cli python tools "$work/checkout"
+rm -rf "$work/checkout/python/build"
+
+run_uv() {
+    run 200 env -C "$work/app" CC="$work/cc" LDSHARED="$work/cc" UV_OFFLINE=1 UV_PYTHON="$oldest" \
+        UV_CACHE_DIR="$work/cache" UV_NO_BUILD_ISOLATION=1 "$uv" "$@"
+}
+run_uv init --bare
+run_uv venv --system-site-packages
+# shellcheck disable=SC2046 # words
+run_uv add $(sed -n 's/.*`uv add\( [-a-z ]*\).*/\1/p' docs/python.md) ../checkout/python
+check "the page's uv add records more than the name" grep -q '"dlock @ ' "$work/app/pyproject.toml"
+
+for file in dlock.h cli/base/clock.c python/native/bell.h python/dlock/_lock.py; do
+    echo >>"$work/checkout/$file"
+    run_uv sync
+    check "uv builds again after a change of $file" says 'Built dlock'
+done
+run_uv sync
+check 'uv builds nothing without a change' eval "is $status 0 && ! says 'Built dlock'"
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -69,6 +69,8 @@ rm -rf "$work/repository"
 archive=$work/dlock-$version.tar.gz
 pip wheel --wheel-dir "$work" "$archive"
 check 'pip builds a wheel from the source archive alone' is "$status" 0
+run 100 twine check --strict "$archive" "$work"/dlock-*.whl
+check 'twine finds no fault in the archive or the wheel' is "$status" 0
 pip install --target "$PYTHONPATH" "$work/dlock-$version"-cp39-abi3-*.whl
 check 'pip installs the wheel' imports "$PYTHONPATH"
 check 'the extension exports one symbol' \
