@@ -54,6 +54,7 @@ void warning_read(struct world *world, struct socket *socket)
         hinder(world, client->number, 0, world->now + PAUSE_US);
     }
     client->paused_for = warnings->attempt;
+    client->warned_until[socket->server - SENTINEL] = world->now + PAUSE_US;
     pause_until(client, world->now + PAUSE_US);
     warnings->first_ends = socket->heard < warnings->last_ends ? warnings->first_ends : 0;
 }

@@ -11,6 +11,7 @@
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/clients/jobs.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/recovery.h"
 #include "stress/sim/checks/renewal.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
@@ -43,12 +44,16 @@ bool is_waiting(const struct hand *hand)
     return hand->doing == ASKING && hand->state >= STATE_ASK && hand->state <= STATE_CONFIRM;
 }
 
-/* Has nothing gone wrong since the call began? A program with a lease so short that it can end
- * before the answer is there gives up connections that it shares with its other calls. */
+/* A program with a lease so short that it can end before the answer is there gives up connections
+ * that it shares with its other calls. */
+bool faults_are_over(const struct hand *hand)
+{
+    return hand->began_at >= hand->client->world->strict_at && !hand->client->hurries;
+}
+
 bool all_is_well(const struct hand *hand)
 {
-    return hand->began_at >= hand->client->world->strict_at && !hand->client->hurries &&
-           !hand->misled && hand->began_at >= hand->client->paused_until;
+    return faults_are_over(hand) && !hand->misled && hand->began_at >= hand->client->paused_until;
 }
 
 /* ----------------------------------------------------------------------- faults that hit a lock */
@@ -340,10 +345,7 @@ static void judge_grant(struct world *world, struct hand *hand)
 {
     hand->held_at = world->now;
     hand->extended = false;
-    if (dlock_is_degraded(hand->lock) && hand->options.wait_ms <= 0 && all_is_well(hand)) {
-        find(world, "client %d.%d goes on without the lock, although all goes well",
-             hand->client->number, hand->number);
-    }
+    judge_recovery(hand, DLOCK_OK, dlock_is_degraded(hand->lock));
     if (dlock_is_degraded(hand->lock)) {
         judge_degraded(world, hand);
         judge_named_degraded(world, hand);
@@ -417,9 +419,8 @@ static void judge_refusal(struct world *world, const struct hand *hand, int code
                world->quorum.need == 0 && hand->refusals != options->retry_count + 1) {
         find(world, "client %d.%d made %d attempts, with a retry_count of %d", hand->client->number,
              hand->number, hand->refusals, (int)options->retry_count);
-    } else if (strict && options->wait_ms <= 0 && code != DLOCK_BUSY && code != DLOCK_CANCELLED) {
-        find(world, "client %d.%d was told that it cannot have the lock, although all goes well",
-             hand->client->number, hand->number);
+    } else {
+        judge_recovery(hand, code, false);
     }
 }
 
@@ -466,6 +467,22 @@ void judge_told(struct hand *hand, enum doing was, bool answer)
     }
     judge_lease_after_call(world, hand, was, answer);
     judge_truth(world, hand, was, answer);
+}
+
+void judge_round_call(const struct hand *hand, bool answer)
+{
+    struct world *world = hand->client->world;
+    const dlock_error *why = dlock_why(hand->lock);
+    bool is_degraded = dlock_is_degraded(hand->lock);
+    tell(world, "client %d.%d: acquire: %s %s", hand->client->number, hand->number,
+         answer ? "yes" : "no:", answer && !is_degraded ? "" : why->text);
+
+    judge_duration(world, hand, answer);
+    if (answer) {
+        judge_recovery(hand, DLOCK_OK, is_degraded);
+    } else {
+        judge_refusal(world, hand, why->code);
+    }
 }
 
 /* ---------------------------------------------------------------------------------- in the calm */

@@ -9,6 +9,9 @@ enum { HEARS_US = 1500000, SLACK_US = 100000 };
 /* False as soon as the library has the result, even if the program learns it later. */
 bool is_waiting(const struct hand *hand);
 
+/* Had all faults healed when the call began? */
+bool faults_are_over(const struct hand *hand);
+
 /* Has nothing gone wrong since the call began? */
 bool all_is_well(const struct hand *hand);
 
@@ -34,6 +37,9 @@ void judge_client(struct client *client);
 
 /* A call has ended. */
 void judge_told(struct hand *hand, enum doing was, bool answer);
+
+/* An acquire of a round has ended. The rules on holders and queues do not follow its key. */
+void judge_round_call(const struct hand *hand, bool answer);
 
 /* All the time, and when all are home. */
 void judge_patience(struct world *world);

@@ -90,6 +90,9 @@ static bool is_busy(const struct client *client)
         const struct hand *hand = &client->hands[i];
         busy = busy || hand->doing != IDLE || client->world->now < hand->dropped_until;
     }
+    for (int i = 0; i < ROUND_CALLS; i++) {
+        busy = busy || client->round_hands[i].doing != IDLE;
+    }
     return busy;
 }
 

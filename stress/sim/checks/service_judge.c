@@ -66,7 +66,8 @@ void service_note_hand_off(struct world *world, const struct socket *inbox, cons
 void judge_old_master(struct world *world, const struct socket *socket, const struct order *order)
 {
     bool acquires = order->command == COMMAND_ASK || order->command == COMMAND_SET;
-    if (!world->service.stands || (!acquires && order->command != COMMAND_EXTEND)) {
+    bool wants_lease = acquires || order->command == COMMAND_EXTEND;
+    if (!world->service.stands || !wants_lease || order->key == ROUND_KEY) {
         return;
     }
 

@@ -408,12 +408,18 @@ static bool is_busy(const struct client *client)
     return busy;
 }
 
+/* Its hands begin nothing new from then on. */
+static int64_t work_ends_at(const struct client *client)
+{
+    return least(client->world->ends_at, client->rounds.begin_at);
+}
+
 static void hand_act(struct hand *hand)
 {
     struct world *world = hand->client->world;
     const struct client *client = hand->client;
     if (hand->doing == IDLE &&
-        (world->now >= world->ends_at || (client->blocks && hand->number > 0))) {
+        (world->now >= work_ends_at(client) || (client->blocks && hand->number > 0))) {
         hand->acts_at = NEVER;
     } else if (hand->doing == IDLE && client->blocks && is_busy(client)) {
         hand_rest(hand, MS, client->expiry_scale_ms * MS);
@@ -549,6 +555,16 @@ static void client_leave(struct client *client, bool home)
     client_open(client);
 }
 
+/* When its rounds begin, or the life ends. */
+static int64_t next_stage_at(const struct client *client)
+{
+    const struct world *world = client->world;
+    if (world->now < work_ends_at(client)) {
+        return work_ends_at(client);
+    }
+    return world->now < world->ends_at ? world->ends_at : NEVER;
+}
+
 static void client_live(struct client *client)
 {
     struct world *world = client->world;
@@ -558,14 +574,20 @@ static void client_live(struct client *client)
         for (int i = 0; i < client->hand_count; i++) {
             next = least(next, client->hands[i].acts_at);
         }
-        if (client->leaves || (world->now >= world->ends_at && !is_busy(client))) {
+        bool has_round = rounds_are_due(client) && !is_busy(client);
+        bool is_done = world->now >= world->ends_at && !is_busy(client) && !has_round;
+        if (client->leaves || is_done) {
             client_leave(client, !client->leaves);
             continue;
         }
         if (client->breaks != 0) {
             client_break(client);
         }
-        client_rest(client, least(next, world->now < world->ends_at ? world->ends_at : NEVER));
+        if (has_round) {
+            rounds_continue(client);
+            continue;
+        }
+        client_rest(client, least(next, next_stage_at(client)));
         for (int i = 0; i < client->hand_count; i++) {
             if (world->now >= client->hands[i].acts_at) {
                 hand_act(&client->hands[i]);
@@ -631,6 +653,7 @@ void client_kill(struct client *client)
 {
     kernel_bury(client);
     memset(client->hands, 0, sizeof client->hands);
+    memset(client->round_hands, 0, sizeof client->round_hands);
     client->alive = false;
     client->busy = 0;
     memset(client->dawdles, 0, sizeof client->dawdles);

@@ -608,6 +608,7 @@ void nemesis_strike(struct world *world)
         if (world->now >= world->strikes_at[i]) {
             world->strikes_at[i] = world->now + 1 + pick(world, 2 * world->pace_us[i]);
             strike(world, i);
+            rounds_note_fault(world);
         }
     }
     for (int i = 0; i < world->server_count; i++) {

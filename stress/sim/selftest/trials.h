@@ -15,6 +15,8 @@ extern const struct trial sentinel_names_trials[];
 extern const struct trial harm_trials[];
 extern const struct trial tls_trials[];
 extern const struct trial service_trials[];
+extern const struct trial recovery_trials[];
+extern const struct trial sentinel_recovery_trials[];
 
 /* Prints a line for each trial; false: the judge was wrong in one. */
 bool trials_run(struct world *world, FILE *out);

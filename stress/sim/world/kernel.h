@@ -29,6 +29,9 @@ void client_enter(struct client *client);
 int64_t client_next(const struct client *client);
 
 /* Waits until one of the factories has something to do, or for the time. */
+void client_drive(struct client *client, int64_t until);
+
+/* The same, but a client that blocks waits for the time alone. */
 void client_rest(struct client *client, int64_t until);
 
 /* Waits for the time alone. */

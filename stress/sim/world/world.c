@@ -216,6 +216,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
         client->expiry_scale_ms = scale_ms;
         client_begin(world, i);
     }
+    rounds_begin(world);
 }
 
 void life_end(struct world *world)
