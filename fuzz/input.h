@@ -35,7 +35,13 @@ static inline __attribute__((noreturn)) void fuzz_fail(const char *file, int lin
 #define FUZZ_SHARED static
 #endif
 
+#ifdef __cplusplus
+extern "C" {
+#endif
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#ifdef __cplusplus
+}
+#endif
 
 struct fuzz_input {
     const uint8_t *at;

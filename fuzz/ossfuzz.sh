@@ -22,15 +22,21 @@ static() {
 }
 
 compile() {
+    local name=${1##*/} compiler="$CC $CFLAGS -std=gnu11"
+    [[ $1 = *.c ]] || compiler="$CXX -std=gnu++17 $CXXFLAGS"
     # shellcheck disable=SC2086 # flags are words
-    $CC $CFLAGS -std=gnu11 -I. $lua_flags -c "$1" -o "$work/$(basename "$1" .c).o"
+    $compiler -I. $lua_flags -c "$1" -o "$work/${name%.*}.o"
 }
 
-[ $# -gt 0 ] || set -- fuzz/*.c
+shopt -s nullglob
+[ $# -gt 0 ] || set -- fuzz/*.{c,cc,cpp}
 mkdir -p "$OUT"
 for target; do
-    target=$(basename "$target" .c)
-    source=fuzz/$target.c
+    target=${target##*/}
+    target=${target%.c*}
+    for source in "fuzz/$target".{cc,cpp,c}; do
+        [ ! -f "$source" ] || break
+    done
     case $target in record | replay) continue ;; esac
     objects=$work/$target.o
     libraries="$(static hiredis) -lpthread"

@@ -1,7 +1,7 @@
 #!/bin/sh
 # fuzz/ossfuzz.sh builds a target that has neither seeds nor a dictionary, and that build notices
 # each kind of overflow into the next member of a struct. `make fuzz` prefers a user's own hiredis,
-# and its reports have source lines.
+# its reports have source lines, and no option of libFuzzer hides a crash from it.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
@@ -130,6 +130,49 @@ without_symbolizer OVERFLOW=1 FUZZ_FLAGS=-runs=1 sh fuzz/run.sh build/fuzz mine
 check 'a report of UBSan names the function and its caller' has_stack
 without_symbolizer OVERFLOW=1 sh -c "$(sed -n 's/.*to repeat it: //p' "$out")"
 check 'the command that repeats it prints the stack too' has_stack
+
+# --- the target becomes C++, and only a seed of 10,000 bytes crashes it
+
+rm "$work/copy/fuzz/mine.c"
+cat >"$work/copy/fuzz/mine.cpp" <<'END'
+#include "fuzz/input.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    delete new int;
+    FUZZ_CHECK(size < 10000 || data[9999] != '!' || getenv("MENDED") != nullptr);
+    return 0;
+}
+END
+seeds=$work/copy/fuzz/corpus/mine
+mkdir -p "$seeds" && printf '%09999d!' 0 >"$seeds/long" && echo short >"$seeds/short"
+run 120 env MAKEFLAGS= make -C "$work/copy" build/fuzz/mine build/debug/replay_mine
+check 'a target may be C++, also for the replay' is "$status" 0
+
+# with_flags FLAGS [VARIABLE=VALUE]
+with_flags() {
+    rm -rf "$work/copy/fuzz/findings" "$work/copy/build/fuzz/corpus"
+    run 120 env -C "$work/copy" ASAN_OPTIONS=symbolize=0 FUZZ_FLAGS="-runs=1 $1" ${2:+"$2"} \
+        sh fuzz/run.sh build/fuzz mine
+}
+keeps_the_seed() {
+    is "$status" 1 && says 'mine: found a bug' &&
+        cmp -s "$seeds/long" "$work/copy/fuzz/findings/"mine-*
+}
+for flags in '' -fork=1 -merge=1 -error_exitcode=0 '-jobs=1 -workers=1' \
+    '-fork=1 -artifact_prefix=my-' '-fork=1 -exact_artifact_path=exact'; do
+    with_flags "$flags"
+    check "a long seed that crashes is a finding: $flags" keeps_the_seed
+done
+check "the user's copy of a finding stays" cmp "$seeds/long" "$work/copy/exact"
+
+with_flags '-fork=1 -artifact_prefix=my-' MENDED=1
+check 'an older finding does not count, and -fork counts its inputs' \
+    grep -q 'no bug found in [1-9][0-9]* inputs' "$out"
+with_flags -max_len=100
+check '-max_len does not cut seeds in silence' says 'cuts seeds of up to 10000 bytes'
+with_flags -help=1
+check 'a run without inputs gives no verdict' eval '! says "no bug found"'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
