@@ -148,6 +148,8 @@ run 120 "$dlock" doctor -u "redis+cluster://:hunter2@$(address_of 0)"
 check 'doctor: slots without a master' finds problem 'cluster  *no working master for [0-9]*'
 check 'doctor: two masters: no lease, but the reason' \
     eval 'finds_at 0 warning failover "three masters" && ! says "lease of"'
+check 'doctor: two masters: the lease for a managed service' \
+    finds_at 0 warning failover 'managed service .* lease .* plus 20 s'
 check 'doctor: ignores a host name that locks do not use' \
     eval 'finds_at 0 ok role && ! says localhost'
 ask 0 config set cluster-preferred-endpoint-type hostname >/dev/null
