@@ -44,7 +44,20 @@ done
 
 # ------------------------------------------------------------------------------ private servers
 
+# The first cluster's servers imitate Redis 8.12, which insists on a setting that others reject.
+cat >"$work/newer" <<'END'
+setting='cluster-bus-port-protected-mode no'
+if ! grep -qs -e "$setting" -- "$1"; then
+    echo "use TLS, or '$setting'" && exit 1
+fi
+sed -i "/$setting/d" "$1"
+DLOCK_TEST_SERVER=$REAL_SERVER exec sh tools/packages/server.sh "$@"
+END
+export REAL_SERVER="${DLOCK_TEST_SERVER:-}"
+export DLOCK_TEST_SERVER="sh $work/newer"
 passes 'slots move' move-slot --cluster --holders 2,shared --faults move-slot,kill-holder
+DLOCK_TEST_SERVER=$REAL_SERVER
+
 passes 'a master fails' 'failover|kill-master|stop-master' --cluster --replicas 1 \
     --faults failover,kill-master,stop-master
 passes 'a quorum' '(stop|restart|lose)-server' --quorum 5

@@ -20,6 +20,16 @@ static void node_wait(int node, const char *command, const char *expected)
     }
 }
 
+/* NULL if the server does not need that option. */
+static const char *bus_option(void)
+{
+    char directory[TEMPDIR_MAX];
+    assert_true(tempdir_make("dlock-bus", directory));
+    bool is_needed = redis_protects_bus(directory);
+    tempdir_remove(directory);
+    return is_needed ? "--" REDIS_BUS_SETTING : NULL;
+}
+
 static int pair_start(void **state)
 {
     (void)state;
@@ -30,7 +40,8 @@ static int pair_start(void **state)
         server_start(&pair.real[i], true,
                      (const char *[]){"--cluster-enabled", "yes", "--cluster-port", pair.buses[i],
                                       "--cluster-announce-ip", "127.0.0.1",
-                                      "--cluster-require-full-coverage", "no", NULL});
+                                      "--cluster-require-full-coverage", "no", bus_option(), "no",
+                                      NULL});
         server_text(&pair.real[i], pair.ids[i], sizeof pair.ids[i], "CLUSTER MYID");
         server_do(&pair.real[i], "CLUSTER SET-CONFIG-EPOCH %d", i + 1);
         pair.nodes[i] = (struct model_node){model_open(both.lua, keep_message, NULL), "127.0.0.1",
