@@ -210,6 +210,19 @@ class Patient(Plain):
             time.sleep(0.05)
 
 
+class SlowAtFirstWait(Waiting):
+    """It computes during its first wait, as a JVM does to load classes."""
+
+    loading = 0.5
+
+    def wait(self):
+        until = time.monotonic() + self.loading
+        SlowAtFirstWait.loading = 0
+        while time.monotonic() < until:
+            pass
+        return super().wait()
+
+
 # --- bugs in an outage ---
 
 class FailsOpen(Waiting):
@@ -305,6 +318,57 @@ class CountsAResend(Renewing):
 
     def release(self):
         return self.is_nested or super().release()
+
+
+class LeaksItsCount(Plain):
+    """The server counts the holds of each process, including one whose reply was lost."""
+
+    def count(self, condition, step):
+        script = (f"local r, k, me = redis.call, KEYS[1], ARGV[1] if {condition} then "
+                  f"return r('HINCRBY', k, me, {step}) > 0 and {EXPIRE % self.lease_ms} "
+                  f"or {DELETE} end return 0")
+        return redis("EVAL", script, 1, self.key, os.getpid())
+
+    def store(self):
+        return self.count("r('EXISTS', k) == r('HEXISTS', k, me)", 1)
+
+    def release(self):
+        return self.count("r('HEXISTS', k, me) == 1", -1)
+
+
+class LeaksAfterTimeout(LeaksItsCount):
+    """It notices a broken connection only after a second."""
+
+    def store(self):
+        try:
+            return super().store()
+        except OSError:
+            time.sleep(1)
+            raise
+
+
+class WearsOut(Plain):
+    """Its start is costly until the folder of the second argument exists. A process that meets
+    faults in two runs notes that there, and exits."""
+
+    struck_keys = set()
+
+    @classmethod
+    def start(cls):
+        while time.process_time() < 0.5 and not os.path.exists(sys.argv[2]):
+            pass
+
+    def store(self):
+        if self.key.startswith("key"):
+            os.makedirs(sys.argv[2], exist_ok=True)
+        try:
+            return super().store()
+        except OSError:
+            self.struck_keys.add(self.key)
+            if len(self.struck_keys) > 1:
+                os.makedirs(f"{sys.argv[2]}/worn", exist_ok=True)
+                sys.exit(1)
+            raise
 
 
 class RenewsWhenChecked(Plain):
@@ -476,6 +540,12 @@ class StaysBusy(Plain):
 class WaitsOnlyForRelease(Waiting):
     def wait(self):
         return redis("BLPOP", f"{self.key}-wake", 0)
+
+
+class PingsInItsSleep(Waiting):
+    def wait(self):
+        while redis("PING"):
+            time.sleep(0.2)
 
 
 class TakesTimeoutForGrant(Waiting):

@@ -376,9 +376,48 @@ TEST(a_wait_in_vain_is_explained_by_the_last_write)
     FINDS("stuck", STORES(0, A), ASKS(2, D), REACHES(6990, D, 0), HAS(7000, -1),
           AT(7000, D, WORKER_UNSERVED));
     assert_explained(RULE_STUCK, "last written at 0.000; A sent", "Set the expiry in");
-    FINDS("stuck", STORES(0, A), ASKS(2, D), REACHES(6990, D, 0), HAS(7000, 990000),
-          AT(7000, D, WORKER_UNSERVED));
-    assert_explained(RULE_STUCK, "last written at 0.000", NULL);
+}
+
+/* clang-format off */
+#define A_STORES_WITH_FENCE \
+    ASKS(0, A), SETS(0, A, 0), {0, SERVER_RAN, A, .effect = EFFECT_ADDS, .key = "\"f\""}, GETS(1, A)
+#define HAS_FENCE {7000 * MS, SERVER_HAS, NO_WORKER, .left = 90000 * MS, .key = "\"f\""}
+/* clang-format on */
+#define D_GIVES_UP AT(7000, D, WORKER_UNSERVED)
+#define COUNTS(ms) RUNS(ms, A, ms, ADDS, "\"hincrby\" \"k\"", )
+
+TEST(a_lease_that_is_longer_than_asked_for_is_named)
+{
+    FINDS("stuck", STORES(0, A), ASKS(2, D), REACHES(6990, D, 0), HAS(7000, 990000), D_GIVES_UP);
+    assert_explained(RULE_STUCK, "stored for 997 s", "--patience-ms");
+    FINDS("stuck", A_STORES_WITH_FENCE, ASKS(2, D), HAS_FENCE, HAS(7000, 23000), D_GIVES_UP);
+    assert_explained(RULE_STUCK, "\"k\" was stored for 30 s", "--patience-ms");
+}
+
+TEST(a_free_lock_is_not_stuck)
+{
+    FINDS("starved", STORES(0, A), FREES(2, A), ASKS(4, D), D_GIVES_UP);
+    FINDS("starved", A_STORES_WITH_FENCE, FREES(2, A), ASKS(4, D), HAS_FENCE, D_GIVES_UP);
+    assert_explained(RULE_STARVED, "D hangs", NULL);
+    FINDS("stuck", A_STORES_WITH_FENCE, FREES(2, A), ASKS(4, D), REACHES(6990, D, 0), HAS_FENCE,
+          D_GIVES_UP);
+}
+
+TEST(a_leaked_count_is_named)
+{
+    FINDS("starved", ASKS(0, A), COUNTS(1), FAILS(2, A, 0), ASKS(3, A), COUNTS(4), GETS(5, A),
+          AT(6, A, ASKED_RELEASE), COUNTS(7), ASKS(8, D), HAS(600, 400),
+          AT(600, D, WORKER_KEPT_OUT));
+    assert_explained(RULE_STARVED, "a count has leaked: 2 acquires of A", "Count re-entries");
+    FINDS("starved", ASKS(3, A), COUNTS(4), COUNTS(4), GETS(5, A), AT(6, A, ASKED_RELEASE),
+          COUNTS(7), ASKS(8, D), HAS(600, 400), AT(600, D, WORKER_KEPT_OUT));
+    assert_explained(RULE_STARVED, "last written", NULL);
+}
+
+TEST(a_holder_that_steps_down_is_told_to_say_so)
+{
+    FINDS("overlap", STORES(0, A), DELETES(300, A, 300), STORES(400, B));
+    assert_explained(RULE_OVERLAP, "as a holder", "lost KEY");
 }
 
 TEST(lost_data_excuses_only_the_leases_before_it)

@@ -30,6 +30,9 @@ echo "A's connections are refused; A restarts, tries for up to 0 seconds, and is
     >"$work/start"
 begin waits "until $connects; do sleep 1; done; $lock Plain" --scenario "$work/start"
 begin exits "$connects || { echo no server; exit 1; }; $lock Plain" --scenario start-outage
+begin pings "$lock PingsInItsSleep" --scenario calm --patience-ms 2000
+begin cold "$lock SlowAtFirstWait" --scenario odd-lease
+begin leaks "$lock LeaksAfterTimeout" --scenario long-lease --timelines
 shared_home=$home
 
 # --- a lock that does not use the test's server
@@ -112,7 +115,7 @@ check 'so does the JSON' grep -qF '{"scenarios": 2, "situations": 1, "runs": 0}'
 
 faults=$("$any" --list | sed '1,/The faults of/d; /kill/d; s/ //g' | paste -s -d , -)
 judge "$control trusting" --scenario sweep-free --skip "$faults"
-check 'the sweep leaves faults out' ends 0 'no violation in 3 runs; --skip left out 32 runs'
+check 'the sweep leaves faults out' ends 0 'no violation in 3 runs; --skip left out 34 runs'
 judge true --scenario calm --skip calm
 check 'without any run, nothing is proven' ends 2 'verdict: not proven'
 judge true --skip calm,clam
@@ -141,7 +144,8 @@ check 'a command has its sender and its database' says 'runs for B in database 3
 
 # --- outages and long holds
 
-echo "A acquires; A releases; A's connections are refused; A tries once" >"$work/story"
+echo "A acquires; A releases; A's connections are refused; A tries once; A is killed" \
+    >"$work/story"
 judge "$lock Reentrant" --scenario "$work/story" --lease-ms 4000
 check 'a re-entry needs no server' counts 0 '1 passed'
 
@@ -169,6 +173,15 @@ check 'a worker may wait for its server at its start' counts 0 '1 passed'
 check 'the verdict names that too' verdict_says '1 outage tested nothing'
 collect exits
 check 'a worker may complain and exit at its start' counts 0 '1 passed'
+
+collect pings
+check "an excerpt has the waiter's last request" says 'runs for B: "SET"'
+check 'and no PING' eval '! grep -q "P[IO]NG" "$out"'
+collect cold
+check 'a slow first wait does not prevent a proof' counts 0 '1 passed'
+collect leaks
+check 'a count that leaks after a timeout is caught' caught long-lease starved
+check '--timelines keeps the remedy' explains 'Count re-entries'
 
 collect adds
 check 'renewals that add up are caught within any patience' caught late-kill stuck

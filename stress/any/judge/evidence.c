@@ -346,6 +346,60 @@ struct growth growth_before(const struct timeline *timeline, const struct event 
     return growth;
 }
 
+/* -------------------------------------------------------------------------------- waits in vain */
+
+const struct event *first_key_at(const struct timeline *timeline, const struct event *wait)
+{
+    const struct event *key = wait;
+    while (key > timeline->events && key[-1].kind == SERVER_HAS) {
+        key--;
+    }
+    return key;
+}
+
+const struct event *grant_of(const struct timeline *timeline, const struct event *command)
+{
+    enum errand errand = errand_of(timeline, command);
+    const struct event *last =
+        last_event(timeline, command, command->worker, ASKED_ACQUIRE, ASKED_ACQUIRE);
+    if (last == NULL || (errand != ERRAND_ACQUIRE && errand != ERRAND_HOLD)) {
+        return NULL;
+    }
+
+    for (const struct event *each = last + 1; each < timeline->events + timeline->count; each++) {
+        if (each->worker == command->worker && each->kind <= SAID_OTHER) {
+            return each->kind == SAID_ACQUIRED ? each : NULL;
+        }
+    }
+    return NULL;
+}
+
+bool outlives_its_lock(const struct timeline *timeline, const struct event *key)
+{
+    const struct event *write = last_write_to(timeline, key);
+    const struct event *grant = write != NULL ? grant_of(timeline, write) : NULL;
+    struct fate fate = grant != NULL ? fate_of(timeline, grant, key) : (struct fate){0};
+    return fate.end != NULL && strcmp(fate.store->key, key->key) != 0;
+}
+
+bool is_silent_at(const struct timeline *timeline, const struct event *wait)
+{
+    const struct event *request =
+        last_event(timeline, wait, wait->worker, PROXY_FORWARDED, PROXY_PASSED);
+    return wait->time - (request != NULL ? request->time : 0) >= timeline->lease * 3 / 2;
+}
+
+/* If a waiter keeps asking, any key may be what refuses it. A library may turn the notifications
+ * off, so only a recorded change proves that the keys are known. */
+bool is_free_at(const struct timeline *timeline, const struct event *wait)
+{
+    bool is_free = !timeline->lacks_traffic && last_write_to(timeline, wait) != NULL;
+    for (const struct event *key = first_key_at(timeline, wait); key < wait; key++) {
+        is_free = is_free && is_silent_at(timeline, wait) && outlives_its_lock(timeline, key);
+    }
+    return is_free;
+}
+
 /* ------------------------------------------------------------------------------ other questions */
 
 /* Some clients send a plain INFO on each connection, only to see whether the server is loading.

@@ -63,6 +63,21 @@ bool lacks_grant(const struct timeline *timeline, const struct event *claim,
 const struct event *last_write_to(const struct timeline *timeline, const struct event *key);
 bool is_write_to(const struct event *event, const struct event *key);
 
+/* The keys that exist come right before a wait in vain. Returns the first, or else `wait`. */
+const struct event *first_key_at(const struct timeline *timeline, const struct event *wait);
+
+/* The grant of the acquire or the hold in which this command was sent, or NULL. */
+const struct event *grant_of(const struct timeline *timeline, const struct event *command);
+
+/* Is this key the rest of a hold whose lock has ended, as the counter of a fence is? */
+bool outlives_its_lock(const struct timeline *timeline, const struct event *key);
+
+/* Has the waiter long sent no request? */
+bool is_silent_at(const struct timeline *timeline, const struct event *wait);
+
+/* Do the servers show that nothing keeps this waiter out? */
+bool is_free_at(const struct timeline *timeline, const struct event *wait);
+
 /* A key that had far more time left at one measurement than it was given before an earlier one. */
 struct growth {
     const struct event *early;   /* NULL = no key has grown */

@@ -16,6 +16,7 @@ void timeline_restart(struct timeline *timeline)
 {
     timeline->count = 0;
     timeline->lacks_traffic = false;
+    timeline->names_old_key = false;
     timeline->began = relay_clock_us();
 }
 

@@ -8,6 +8,7 @@
 
 /* Stories have the workers A, B and C. Worker D comes when they have gone. */
 enum { NO_WORKER = -1, LAST_WORKER = 3, WORKERS = 4 };
+enum { VICTIM = 0 };   /* the sweep strikes only A */
 enum { SERVERS_MAX = 9 };
 enum { TEXT_MAX = 200, MS = 1000 };   /* all times are in microseconds */
 enum { SHAPE_MAX = 24 };              /* see shape.h */
@@ -79,6 +80,7 @@ struct event {
     int server;     /* of an event of a proxy or a server; from 0                */
     bool on_key;    /* SERVER_REPLIED to a request that names the key, no error  */
     bool scripted;  /* SERVER_RAN the command inside a script                    */
+    bool is_upkeep; /* PING or the like, or a good reply to it                   */
     int64_t sent;   /* when its sender sent that command, or that script         */
     int64_t left;   /* until a key that the SERVER_HAS expires; negative = never */
     enum effect effect;
@@ -110,6 +112,8 @@ struct timeline {
     bool uses_notifications;   /* a worker has subscribed to those about keys */
     bool still_waited;         /* an outage ended before the client had given up */
     bool has_equal_clocks;     /* a control: the story's clocks do not jump */
+    bool has_used_victim;      /* A has been through the faults of earlier runs */
+    bool names_old_key;        /* A has sent a request for the key of such a run */
     unsigned not_of_clock;     /* a bit for each rule whose breach no clock explains */
     enum ending ending;
     char why[2 * TEXT_MAX];

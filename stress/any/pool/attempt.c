@@ -13,7 +13,8 @@ bool attempt_fits(const struct story *story, int servers)
 int64_t attempt_lease(const struct story *story, int64_t first_lease, int attempt)
 {
     enum { SECOND = 1000 * MS };
-    int64_t lease = first_lease << attempt;
+    int64_t multiple = MAX((story->least_lease + first_lease - 1) / first_lease, 1);
+    int64_t lease = (multiple * first_lease) << attempt;
     bool is_odd = (story->traits & NEEDS_ODD_LEASE) != 0;
     return is_odd ? (lease + SECOND - 1) / SECOND * SECOND + ODD_FRACTION : lease;
 }
@@ -100,6 +101,22 @@ void attempt_judge(struct run *run, const bool *accepted)
         timeline_end(&run->timeline, END_SLOW, "%s", run->ruling.doubt);
     }
     run->result = result_of(run, accepted);
+}
+
+bool attempt_needs_new_victim(const struct run *run)
+{
+    bool has_two_holders = false;
+    bool has_other_finding = false;
+    for (int rule = 0; rule < RULES; rule++) {
+        const struct breach *breach = &run->ruling.breaches[rule];
+        has_two_holders |= breach->grants[0] != NULL;
+        has_other_finding |= breach->event != NULL && breach->grants[0] == NULL;
+    }
+
+    /* A request for an old key may have drawn the fault away from this run's own request. */
+    bool is_proven = has_two_holders ? run->result == VIOLATION || run->result == ACCEPTED
+                                     : run->result == PASSED && !run->timeline.names_old_key;
+    return run->timeline.has_used_victim && (has_other_finding || !is_proven);
 }
 
 void attempt_compare(struct run *run, const struct run *control, const bool *accepted)

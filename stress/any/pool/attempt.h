@@ -30,6 +30,9 @@ bool attempt_open(struct stage *stage, const struct story *story);
 /* Sets the run's ruling and result from its timeline. `accepted` has an entry for each rule. */
 void attempt_judge(struct run *run, const bool *accepted);
 
+/* Can the faults of A's earlier runs explain this result? They never excuse two holders. */
+bool attempt_needs_new_victim(const struct run *run);
+
 /* Judges the run again, after the same story has run with equal clocks. */
 void attempt_compare(struct run *run, const struct run *control, const bool *accepted);
 

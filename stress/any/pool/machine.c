@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <time.h>
 
 enum { KB = 1024, OWN_BYTES = 8 * KB * KB };   /* the run's own process, with its proxies */
 
@@ -60,6 +61,26 @@ int64_t memory_of(const struct stage *stage)
 
     int64_t server = memory_of_session(stage->backends[0].master.pid);
     return WORKERS * largest + stage->timeline->servers * server + OWN_BYTES;
+}
+
+static bool add_processor_time(void *sum, pid_t pid)
+{
+    clockid_t clock;
+    struct timespec used;
+    if (clock_getcpuclockid(pid, &clock) == 0 && clock_gettime(clock, &used) == 0) {
+        *(int64_t *)sum += (int64_t)used.tv_sec * 1000 * MS + used.tv_nsec / 1000;
+    }
+    return false;
+}
+
+int64_t processor_time_of(const struct worker *worker)
+{
+    int64_t sum = 0;
+    process_find(worker->process.pid, add_processor_time, &sum);
+    if (worker->process.inner != 0) {
+        process_find(worker->process.inner, add_processor_time, &sum);
+    }
+    return sum;
 }
 
 /* The files of cgroup 2 and 1 have other names. A limit may be "max". */

@@ -7,6 +7,9 @@
 /* What a stage with all workers would need, judging by this open one. */
 int64_t memory_of(const struct stage *stage);
 
+/* The processor time that this worker has used so far, in microseconds. */
+int64_t processor_time_of(const struct worker *worker);
+
 /* 0 if that is unknown. */
 int64_t memory_available(void);
 

@@ -17,6 +17,7 @@
 
 enum {
     JOBS_PER_PROCESSOR = 16,
+    COSTLY_START = 500 * MS,     /* of processor time, for one worker */
     EVENTS_AHEAD_MAX = 400000,   /* of the results that wait for an earlier story */
     POLL_MS = 200      /* a signal may come just before poll() */
 };
@@ -45,14 +46,24 @@ struct closing {
     bool is_spare;   /* it waits for another story; otherwise it has cleaned up */
 };
 
+/* Runs with a longer lease need players of their own, so they stay together, at the end. */
+static bool comes_last(const struct pool *pool, const struct job *job)
+{
+    return job->run.is_of_sweep && job->story.least_lease > pool->subject.first_lease;
+}
+
 void pool_add(struct pool *pool, const struct story *story, bool is_of_sweep)
 {
     struct job *job = allocated(calloc(1, sizeof *job));
     job->story = *story;
     job->run = (struct run){.story = &job->story, .round = pool->round, .is_of_sweep = is_of_sweep};
 
-    *(pool->first != NULL ? &pool->last->next : &pool->first) = job;
-    pool->last = job;
+    struct job **place = &pool->first;
+    while (*place != NULL && (comes_last(pool, job) || !comes_last(pool, *place))) {
+        place = &(*place)->next;
+    }
+    job->next = *place;
+    *place = job;
     pool->added++;
 }
 
@@ -81,12 +92,28 @@ static bool may_share(const struct job *job)
            (job->story.traits & IS_FAULT) != 0;
 }
 
+/* After that, a client may use its fallback for ever. */
+static bool flushes_scripts(const struct story *story)
+{
+    bool flushes = false;
+    for (int i = 0; i < story->count; i++) {
+        flushes = flushes || story->steps[i].aim.refusal == REFUSAL_NOSCRIPT;
+    }
+    return flushes;
+}
+
 /* True: the stage is still open. */
 static bool play(struct stage *stage, const struct story *story, int fd, bool measures)
 {
+    bool is_first = !stage->subject->known;
     bool is_open = attempt_open(stage, story);
+    if (is_open && is_first) {
+        stage->subject->is_costly = processor_time_of(&stage->workers[LAST_WORKER]) >= COSTLY_START;
+    }
+
     struct opening opening = {*stage->subject, is_open && measures ? memory_of(stage) : 0};
     stage->keeps = stage->keeps && is_open;
+    stage->keeps_victim = stage->subject->is_costly && !flushes_scripts(story);
     if (transfer(fd, &opening, sizeof opening, true) && is_open) {
         steps_play(stage, story->steps, story->count);
     }
@@ -105,10 +132,24 @@ static bool play(struct stage *stage, const struct story *story, int fd, bool me
 /* The workers are served meanwhile. A story's pointers lead to tables, which a fork has copied. */
 static bool await_story(struct stage *stage, struct story *story, int fd)
 {
+    struct timeline *timeline = stage->timeline;
+    timeline->ending = END_COMPLETE;   /* the last story may have been skipped */
+    *timeline->why = '\0';
+    timeline->has_used_victim = stage->workers[VICTIM].process.pid != 0;
+
     struct pollfd input = {fd, POLLIN, 0};
     while (poll(&input, 1, 0) <= 0 && stage_turn(stage)) {
     }
-    return transfer(fd, story, sizeof *story, false);
+    if (!transfer(fd, story, sizeof *story, false)) {
+        return false;
+    }
+
+    /* If the old A has ended the timeline meanwhile, the flag stays, so that the run is repeated. */
+    if (story->needs_new_victim && timeline->ending == END_COMPLETE) {
+        worker_kill(&stage->workers[VICTIM]);
+        timeline->has_used_victim = false;
+    }
+    return true;
 }
 
 static _Noreturn void be_player(struct pool *pool, struct job *job, int fd)
@@ -180,6 +221,13 @@ static void finish(struct pool *pool, struct job *job)
     run->seconds += in_seconds(relay_clock_us() - job->began);
     attempt_judge(run, pool->accepted);
 
+    if (attempt_needs_new_victim(run)) {
+        job->story.needs_new_victim = true;
+        job->state = JOB_QUEUED;
+        run->attempts--;   /* for the same lease */
+        return;
+    }
+
     bool repeats = run->result == NOT_PROVEN && run->timeline.ending == END_SLOW &&
                    run->attempts < pool->attempts && stage_interrupted == 0;
     if (repeats) {
@@ -199,18 +247,19 @@ static void dismiss(struct player *player)
     player->pid = 0;
 }
 
-static struct player take_spare(struct pool *pool)
+static struct player take_spare(struct pool *pool, int index)
 {
-    struct player spare = pool->spares[0];
+    struct player *place = &pool->spares[index];
+    struct player spare = *place;
     pool->spare_count--;
-    memmove(pool->spares, pool->spares + 1, (size_t)pool->spare_count * sizeof spare);
+    memmove(place, place + 1, (size_t)(pool->spare_count - index) * sizeof spare);
     return spare;
 }
 
 static void dismiss_spares(struct pool *pool, int most)
 {
     for (int i = 0; i < most && pool->spare_count > 0; i++) {
-        struct player spare = take_spare(pool);
+        struct player spare = take_spare(pool, 0);
         dismiss(&spare);
     }
 }
@@ -235,7 +284,7 @@ static bool start_player(struct pool *pool, struct job *job)
         close(ends[0]);
         return false;
     }
-    job->player = (struct player){pid, ends[0]};
+    job->player = (struct player){pid, ends[0], job->run.timeline.lease};
     return true;
 }
 
@@ -249,10 +298,12 @@ static void start(struct pool *pool, struct job *job)
     job->began = relay_clock_us();
     job->state = JOB_STARTING;
 
-    if (may_share(job) && pool->spare_count > 0) {
-        job->player = take_spare(pool);
-        transfer(job->player.socket, &job->story, sizeof job->story, true);
-        return;
+    for (int i = 0; i < pool->spare_count && may_share(job); i++) {
+        if (pool->spares[i].lease == timeline->lease) {
+            job->player = take_spare(pool, i);
+            transfer(job->player.socket, &job->story, sizeof job->story, true);
+            return;
+        }
     }
 
     dismiss_spares(pool, 1);   /* its memory is needed */

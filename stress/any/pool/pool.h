@@ -2,7 +2,8 @@
  * order in which they were added.
  *
  * A story mostly waits. Only the start of its servers and workers needs a processor, so the starts
- * take turns. The sweep strikes only A, so its runs pass the server and the other workers on. */
+ * take turns. The sweep strikes only A, so its runs pass the server and the other workers on.
+ * If a start is costly, they pass A on too. */
 #ifndef ANY_POOL_H
 #define ANY_POOL_H
 
@@ -16,6 +17,7 @@ struct job;
 struct player {
     pid_t pid;   /* 0 = none */
     int socket;
+    int64_t lease;   /* of all its stories, because a worker may keep the first one that it gets */
 };
 
 struct pool {
@@ -31,7 +33,6 @@ struct pool {
     void (*on_repeat)(const struct run *run);   /* the machine was too slow for this attempt */
 
     struct job *first;   /* its result is the next */
-    struct job *last;
     struct job *given;
     struct player spares[JOBS_MAX];   /* each has a stage that is still open; oldest first */
     int spare_count;

@@ -90,8 +90,16 @@ void print_events(FILE *out, const struct run *run, size_t count)
 
 void print_heading(FILE *out, const struct run *run)
 {
-    fprintf(out, "%s, with a lease of %.3f s:\n", run->story->name,
-            in_seconds(run->timeline.lease));
+    fprintf(out, "%s, with a lease of %.3f s%s:\n", run->story->name,
+            in_seconds(run->timeline.lease),
+            run->timeline.has_used_victim ? ", and an A that has served earlier runs" : "");
+}
+
+void print_remedy(FILE *out, const struct breach *breach)
+{
+    if (breach->remedy != NULL) {
+        fprintf(out, "usual remedy: %s\n", breach->remedy);
+    }
 }
 
 char *timeline_text(const struct run *run, size_t count)
@@ -99,5 +107,8 @@ char *timeline_text(const struct run *run, size_t count)
     struct text text;
     print_heading(text_open(&text), run);
     print_events(text.out, run, count);
+    for (int rule = 0; rule < RULES; rule++) {
+        print_remedy(text.out, &run->ruling.breaches[rule]);
+    }
     return text_close(&text);
 }

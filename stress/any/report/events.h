@@ -12,6 +12,7 @@ const char *actor_of(const struct event *event);
 bool is_notable(const struct run *run, size_t index);
 
 void print_heading(FILE *out, const struct run *run);
+void print_remedy(FILE *out, const struct breach *breach);
 
 /* The findings at this event follow it. */
 void print_event(FILE *out, const struct run *run, const struct event *event);

@@ -49,7 +49,7 @@ static bool is_detail(const struct excerpt *excerpt, const struct event *event)
 {
     (void)excerpt;
     return event->kind != PROXY_FORWARDED && event->kind != PROXY_PASSED &&
-           event->worker != NO_WORKER;
+           event->worker != NO_WORKER && !event->is_upkeep;
 }
 
 static bool is_of_last_worker(const struct excerpt *excerpt, const struct event *event)
@@ -149,9 +149,7 @@ static char *example_text(const struct run *run, const struct breach *breach, si
     if (run->result == NOT_PROVEN) {
         fprintf(out, "not proven: %s\n", run->timeline.why);
     }
-    if (breach->remedy != NULL) {
-        fprintf(out, "usual remedy: %s\n", breach->remedy);
-    }
+    print_remedy(out, breach);
     fprintf(out, "to repeat only this run: --scenario %s\n", run->story->name);
     return text_close(&text);
 }

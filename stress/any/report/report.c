@@ -8,7 +8,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 static const char *const result_names[RESULTS] = {
     [PASSED] = "passed",   [VIOLATION] = "violated",    [UNAVOIDABLE] = "unavoidable",
@@ -425,19 +424,6 @@ void report_sweep(struct report *report, const struct coverage *coverage)
     report->coverage = *coverage;
     report->left_out[UNIT_RUN] += coverage->left_out;
     report->has_swept = true;
-}
-
-void report_progress(int finished, int planned)
-{
-    static int64_t shown_at;
-    bool is_terminal = isatty(STDERR_FILENO) == 1;
-    int64_t now = relay_clock_us();
-    shown_at = shown_at > 0 ? shown_at : now;
-    if (now - shown_at >= (is_terminal ? 200 * MS : 20000 * MS)) {
-        fprintf(stderr, "%d of %d planned runs are done%s", finished, planned,
-                is_terminal ? "\r" : "\n");
-        shown_at = now;
-    }
 }
 
 void report_repeat(const struct run *run)

@@ -74,8 +74,6 @@ void report_add(struct report *report, const struct run *run);
 /* Ends a round of the sweep, and prints a line for each situation. */
 void report_sweep(struct report *report, const struct coverage *coverage);
 
-/* Call it often. It writes to standard error, and seldom unless that is a terminal. */
-void report_progress(int finished, int planned);
 void report_repeat(const struct run *run);
 
 /* Records why the test ends early, and the run that caused it, or NULL. The first call counts. */

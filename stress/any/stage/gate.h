@@ -7,6 +7,8 @@
 #include "stress/any/stage/process.h"
 #include "tests/harness/proxy/relay.h"
 
+#define KEY_PREFIX "key-"   /* of the key of each story */
+
 enum { PAIRS_MAX = 128 };   /* some clients open a pool of dozens of connections */
 
 /* Each applies once: to the request at which it is aimed, or to a reply. */

@@ -234,6 +234,7 @@ static struct event *record_command(struct monitor *monitor, bool is_scripted, l
         timeline_add_at(monitor->timeline, SERVER_RAN, worker, monitor->server, "%s%s%s:%s",
                         is_scripted ? "  script" : "runs", sender, place, words);
     event->scripted = is_scripted;
+    event->is_upkeep = !is_scripted && command_is_upkeep(words + strspn(words, " \""));
     event->sent = monitor->current.sent;
     return event;
 }

@@ -39,6 +39,9 @@ struct shapes {
     char list[SHAPES_MAX];
 };
 
+/* Does the command with which this text begins only look after the connection? */
+bool command_is_upkeep(const char *name);
+
 /* Reads the commands in these bytes, and appends them to those that are `unanswered`. */
 struct shapes shapes_of_request(const char *bytes, size_t length, struct shapes *unanswered);
 

@@ -38,12 +38,22 @@ static bool poll_all(const struct stage *stage, int timeout_ms)
     return poll(fds, count, timeout_ms) != 0;
 }
 
+/* A look at a JVM reads over a hundred files, so the stage looks less often during a long silence.
+ * A lease must still have many looks, or a wait would seem to stall. */
+static int64_t time_between_looks(const struct timeline *timeline)
+{
+    int64_t last_event = timeline->count > 0 ? timeline->events[timeline->count - 1].time : 0;
+    int64_t silence = timeline_now(timeline) - last_event;
+    return MAX(MIN(silence / 10, timeline->lease / 20), TICK);
+}
+
 /* A worker is idle if neither it, nor a server, nor this program has work to do. One look at
  * /proc can miss work that passes between processes, so two looks in a row must agree. */
 static void count_idle_time(struct stage *stage)
 {
     int64_t elapsed = relay_clock_us() - stage->sampled;
-    if (elapsed < TICK) {
+    int64_t interval = time_between_looks(stage->timeline);
+    if (elapsed < interval) {
         return;
     }
     stage->sampled += elapsed;
@@ -64,7 +74,7 @@ static void count_idle_time(struct stage *stage)
     for (int i = 0; i < WORKERS; i++) {
         bool idle = quiet && sleeps[i];
         if (idle && stage->was_idle[i]) {
-            stage->workers[i].slept += MIN(elapsed, 2 * TICK);
+            stage->workers[i].slept += MIN(elapsed, interval + TICK);
         }
         stage->was_idle[i] = idle;
     }
@@ -79,8 +89,8 @@ static void run_backends(struct stage *stage)
 
 bool stage_turn(struct stage *stage)
 {
-    int64_t until_sample = stage->sampled + TICK - relay_clock_us();
-    poll_all(stage, (int)(MAX(until_sample, 0) / MS) + 1);
+    int64_t until_sample = stage->sampled + time_between_looks(stage->timeline) - relay_clock_us();
+    poll_all(stage, (int)(MIN(MAX(until_sample, 0), TICK) / MS) + 1);
     count_idle_time(stage);
     run_backends(stage);
     for (struct worker *each = stage->workers; each < stage->workers + WORKERS; each++) {
@@ -258,6 +268,16 @@ static bool open_backends(struct stage *stage, bool shifts_clock)
     return good;
 }
 
+/* A script that the last story has loaded would change which requests a new A sends. An A that was
+ * kept expects its scripts. */
+static bool prepare_backends(struct stage *stage, bool shifts_clock)
+{
+    if (*stage->directory == '\0') {
+        return open_backends(stage, shifts_clock);
+    }
+    return stage->workers[VICTIM].process.pid != 0 || backend_flush_scripts(&stage->backends[0]);
+}
+
 static bool start_worker(struct stage *stage, struct worker *worker)
 {
     if (stage->shifts_workers &&
@@ -276,10 +296,7 @@ bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock
     stage->paused_until = 0;
     stage->unheard = NULL;
 
-    /* A script that the last story has loaded would change which requests the new A sends. */
-    bool is_kept = *stage->directory != '\0';
-    bool good =
-        is_kept ? backend_flush_scripts(&stage->backends[0]) : open_backends(stage, shifts_clock);
+    bool good = prepare_backends(stage, shifts_clock);
     bool is_new[WORKERS] = {false};
     for (int i = 0; i < WORKERS && good; i++) {
         struct worker *worker = &stage->workers[i];
@@ -292,7 +309,7 @@ bool stage_open(struct stage *stage, const bool cast[WORKERS], bool shifts_clock
     }
     for (int i = 0; i < WORKERS && good; i++) {
         good = !is_new[i] || warm_up(stage, &stage->workers[i]);
-        snprintf(stage->workers[i].key, KEY_MAX, "key-%08x", id);
+        snprintf(stage->workers[i].key, KEY_MAX, KEY_PREFIX "%08x", id);
         stage->workers[i].answered = 0;
     }
     for (int i = 0; i < timeline->servers && good; i++) {

@@ -19,6 +19,7 @@ struct subject {
     int64_t first_lease;    /* of each scenario; a repetition has a longer one               */
     bool known;             /* a worker has run, and has filled in the rest                  */
     bool uses_redis;
+    bool is_costly;         /* a worker's start takes much processor time                    */
     char title[TEXT_MAX];
 };
 
@@ -30,6 +31,7 @@ struct stage {
     char directory[SERVER_PATH_MAX];
     uint64_t dice;
     bool keeps;             /* the story's ending spares the workers that no fault has hit */
+    bool keeps_victim;      /* and also A */
     bool shifts_workers;    /* set by the owner: their clocks can jump            */
     const struct worker *unheard;   /* it slept through a probe without a reply; or NULL */
     int64_t paused_until;   /* the planned end of the story's last pause         */

@@ -7,7 +7,7 @@
 
 #include <sys/param.h>
 
-enum { VICTIM, RIVAL };
+enum { RIVAL = 1 };
 
 static bool goes_well(const struct stage *stage)
 {

@@ -14,7 +14,8 @@ enum {
     NEEDS_TWO = 32,   /* the workers A and B */
     NEEDS_WORKER_CLOCK = 64,
     NEEDS_ODD_LEASE = 128,
-    IS_RANDOM = 256   /* a repetition takes another course */
+    NEEDS_LONG_LEASE = 256,
+    IS_RANDOM = 512   /* a repetition takes another course */
 };
 
 /* In the pattern, W stands for a worker, S for servers, N for a number, R for a request, and E for
@@ -60,9 +61,9 @@ struct step {
 };
 
 /* Plays the steps, and then the end that all stories share: the faults stop, each holder that was
- * replaced is watched for a lease, each waiter gets its turn, the workers are killed, and a last
- * worker must get the lock. If the stage `keeps`, only A is killed, unless that flag is cleared
- * because another worker is not at rest. */
+ * replaced is watched for a lease, each waiter gets its turn, the workers use the lock again and
+ * are killed, and a last worker must get the lock. If the stage `keeps`, the workers that can serve
+ * another story are spared. That flag is cleared if the stage itself cannot. */
 void steps_play(struct stage *stage, const struct step *steps, int count);
 
 #endif /* ANY_STEPS_H */

@@ -106,6 +106,9 @@ static bool add_step(struct story *story, const char *text, int length, int line
     for (step->phrase = phrases; step->phrase->pattern != NULL; step->phrase++) {
         if (match(step)) {
             story->traits |= step->phrase->traits;
+            if ((step->phrase->traits & NEEDS_LONG_LEASE) != 0) {
+                story->least_lease = (int64_t)(step->leases * (double)step->phrase->unit);
+            }
             if (step->servers != ALL_SERVERS) {
                 story->servers = MAX(story->servers, MAX(step->servers, QUORUM_MIN));
             }

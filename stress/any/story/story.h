@@ -11,10 +11,12 @@ enum { STEPS_MAX = 100 };
 struct story {
     char name[PATH_MAX];
     bool is_from_file;
+    bool needs_new_victim;   /* A must not have served another run */
     struct step steps[STEPS_MAX];
     int count;
     unsigned traits;   /* of all its steps */
     int servers;       /* the least number that its steps need */
+    int64_t least_lease;
     bool cast[WORKERS];
 };
 

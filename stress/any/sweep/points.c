@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-enum { VICTIM = 0, EXCHANGES_MAX = 400 };
+enum { EXCHANGES_MAX = 400 };
 
 /* A request and its reply. A notification has no request, and a lost request has no reply. */
 struct exchange {

@@ -39,16 +39,16 @@ const struct situation situations[] = {
 /* clang-format off */
 #define REFUSED_WITH(name, error) \
     {name, false, REFUSAL_##error, "refused with " #error, "", \
-     {{ANY_ACTIVITY, "alone gone"}, {RELEASES, "self"}, {HOLDS, "renew"}}}
+     {{ANY_ACTIVITY, "alone gone"}, {RELEASES, "self reuse"}, {HOLDS, "renew"}}}
 
 const struct fault faults[] = {
     {"delay-request", false, REFUSAL_NONE, "delayed", "",
      {{ANY_ACTIVITY, "try half late gone"}, {HOLDS, "quit quit-try renew-gone"}}},
     {"stray-request", false, REFUSAL_NONE, NULL, "",
-     {{ANY_ACTIVITY, "alone self late"}, {ACQUIRES | HOLDS, "finish"}, {ACQUIRES, "keep"},
+     {{ANY_ACTIVITY, "alone self late reuse"}, {ACQUIRES | HOLDS, "finish"}, {ACQUIRES, "keep"},
       {HOLDS, "quit"}}},
     {"lose-request", false, REFUSAL_NONE, "lost", "",
-     {{ANY_ACTIVITY, "alone gone"}, {RELEASES, "self"}, {HOLDS | RELEASES, "renew"}}},
+     {{ANY_ACTIVITY, "alone gone"}, {RELEASES, "self reuse"}, {HOLDS | RELEASES, "renew"}}},
     REFUSED_WITH("noscript", NOSCRIPT),
     REFUSED_WITH("oom", OOM),
     REFUSED_WITH("readonly", READONLY),
@@ -58,8 +58,8 @@ const struct fault faults[] = {
     {"delay-reply", true, REFUSAL_NONE, "delayed", "",
      {{ANY_ACTIVITY, "try half late gone"}, {HOLDS, "quit quit-try"}}},
     {"lose-reply", true, REFUSAL_NONE, "lost", "",
-     {{ANY_ACTIVITY, "alone try late gone"}, {RELEASES, "self"}, {ACQUIRES | HOLDS, "finish"},
-      {ANY_ACTIVITY, "renew"}}},
+     {{ANY_ACTIVITY, "alone try late gone reuse"}, {RELEASES, "self"},
+      {ACQUIRES | HOLDS, "finish"}, {ANY_ACTIVITY, "renew"}}},
     {"half-reply", true, REFUSAL_NONE, "cut in half", "", {{ANY_ACTIVITY, "alone"}}},
     {"stop", true, REFUSAL_NONE, "delayed", "A is stopped while it waits",
      {{ANY_ACTIVITY, "late gone"}}},
@@ -88,6 +88,9 @@ static const struct meanwhile {
     {"quit-try", false, "A starts to release; A goes on; B tries", NULL},
     {"pause-", false, "", NULL},
     {"late-", true, "B acquires", NULL},
+    {"reuse", false, "A goes on; A uses the lock again", NULL},
+    {AFTER_TIMEOUT "reuse-", false, "A goes on; A uses the lock again", NULL},
+    {AFTER_TIMEOUT "alone-", false, "A goes on", NULL},
     {"renew", false, "0.1 leases pass", "A should renew; A releases"},
     {"renew-gone", true, "B takes over; B releases; A's faults end; 0.1 leases pass",
      "A should renew; A releases"},
@@ -269,6 +272,9 @@ static void add_meanwhile(char *script, const struct choices *choices)
     }
     if (!is_observed) {
         add(script, "%s", situation->vacate);
+    }
+    if (strncmp(meanwhile->name, AFTER_TIMEOUT, strlen(AFTER_TIMEOUT)) == 0) {
+        add(script, "the lease is at least %.3f seconds", 2 * (double)choices->pause_ms / 1000);
     }
     if (choices->pause_ms > 0) {
         add(script, "%.3f seconds pass", (double)choices->pause_ms / 1000);

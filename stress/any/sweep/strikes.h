@@ -51,6 +51,9 @@ extern const struct fault faults[];
 #define RENEWAL_RUN "sweep-free/renewal"
 #define RENEWAL_MEANWHILES "renew"
 
+/* How the meanwhiles begin in which the lock's timeout passes within the first half of a lease. */
+#define AFTER_TIMEOUT "timeout-"
+
 /* The meanwhile whose runs are observed, to find the paths after a fault. */
 #define OBSERVED_MEANWHILE "alone"
 
