@@ -44,6 +44,7 @@ struct opening {
 struct closing {
     struct timeline timeline;
     bool is_spare;   /* it waits for another story; otherwise it has cleaned up */
+    bool has_victim;
 };
 
 /* Runs with a longer lease need players of their own, so they stay together, at the end. */
@@ -83,12 +84,13 @@ static bool transfer(int fd, void *bytes, size_t size, bool writes)
     return true;
 }
 
-/* A repetition gets new workers. So does a story without a fault, in which even an error is a
- * finding. */
-static bool may_share(const struct job *job)
+/* A story without a fault gets new workers, because even an error is a finding there. So does a
+ * repetition, unless their starts would slow the machine down further. */
+static bool may_share(const struct pool *pool, const struct job *job)
 {
     const struct run *run = &job->run;
-    return run->is_of_sweep && run->attempts == 1 && run->timeline.servers == 1 &&
+    bool saves_starts = run->attempts == 1 || pool->subject.is_costly;
+    return run->is_of_sweep && saves_starts && run->timeline.servers == 1 &&
            (job->story.traits & IS_FAULT) != 0;
 }
 
@@ -122,7 +124,7 @@ static bool play(struct stage *stage, const struct story *story, int fd, bool me
     }
 
     struct timeline *timeline = stage->timeline;
-    struct closing closing = {*timeline, stage->keeps};
+    struct closing closing = {*timeline, stage->keeps, stage->workers[VICTIM].process.pid != 0};
     if (transfer(fd, &closing, sizeof closing, true)) {
         transfer(fd, timeline->events, timeline->count * sizeof(struct event), true);
     }
@@ -133,7 +135,7 @@ static bool play(struct stage *stage, const struct story *story, int fd, bool me
 static bool await_story(struct stage *stage, struct story *story, int fd)
 {
     struct timeline *timeline = stage->timeline;
-    timeline->ending = END_COMPLETE;   /* the last story may have been skipped */
+    timeline->ending = END_COMPLETE;   /* the last story may have ended early */
     *timeline->why = '\0';
     timeline->has_used_victim = stage->workers[VICTIM].process.pid != 0;
 
@@ -158,7 +160,7 @@ static _Noreturn void be_player(struct pool *pool, struct job *job, int fd)
     stage->subject = &pool->subject;
     stage->timeline = &job->run.timeline;
     stage->dice = (uint64_t)MAX(pool->round - 1, 0);
-    stage->keeps = may_share(job);
+    stage->keeps = may_share(pool, job);
 
     while (play(stage, &job->story, fd, pool->jobs == 0)) {
         if (!await_story(stage, &job->story, fd)) {
@@ -284,8 +286,34 @@ static bool start_player(struct pool *pool, struct job *job)
         close(ends[0]);
         return false;
     }
-    job->player = (struct player){pid, ends[0], job->run.timeline.lease};
+    job->player = (struct player){pid, ends[0], .lease = job->run.timeline.lease};
     return true;
+}
+
+static int count_in_state(const struct pool *pool, enum job_state state)
+{
+    int count = 0;
+    for (const struct job *each = pool->first; each != NULL; each = each->next) {
+        count += each->state == state;
+    }
+    return count;
+}
+
+/* The index of a spare that can play this job, or -1. An A that was kept is not to be wasted. */
+static int find_spare(const struct pool *pool, const struct job *job)
+{
+    int found = -1;
+    for (int i = 0; i < pool->spare_count && may_share(pool, job); i++) {
+        const struct player *spare = &pool->spares[i];
+        if (spare->lease != job->run.timeline.lease) {
+            continue;
+        }
+        if (spare->has_victim != job->story.needs_new_victim) {
+            return i;
+        }
+        found = found < 0 ? i : found;
+    }
+    return found;
 }
 
 static void start(struct pool *pool, struct job *job)
@@ -298,15 +326,16 @@ static void start(struct pool *pool, struct job *job)
     job->began = relay_clock_us();
     job->state = JOB_STARTING;
 
-    for (int i = 0; i < pool->spare_count && may_share(job); i++) {
-        if (pool->spares[i].lease == timeline->lease) {
-            job->player = take_spare(pool, i);
-            transfer(job->player.socket, &job->story, sizeof job->story, true);
-            return;
-        }
+    int spare = find_spare(pool, job);
+    if (spare >= 0) {
+        job->player = take_spare(pool, spare);
+        transfer(job->player.socket, &job->story, sizeof job->story, true);
+        return;
     }
 
-    dismiss_spares(pool, 1);   /* its memory is needed */
+    /* Spares need memory too. */
+    int running = count_in_state(pool, JOB_STARTING) + count_in_state(pool, JOB_PLAYING);
+    dismiss_spares(pool, running + pool->spare_count - pool->jobs);
     if (!start_player(pool, job)) {
         timeline_end(timeline, END_FATAL, "cannot start a run: %s; lower --jobs", strerror(errno));
         finish(pool, job);
@@ -347,21 +376,13 @@ static void receive_closing(struct pool *pool, struct job *job)
     }
 
     if (is_whole && closing.is_spare) {
+        job->player.has_victim = closing.has_victim;
         pool->spares[pool->spare_count++] = job->player;
         job->player.pid = 0;
     } else {
         dismiss(&job->player);
     }
     finish(pool, job);
-}
-
-static int count_in_state(const struct pool *pool, enum job_state state)
-{
-    int count = 0;
-    for (const struct job *each = pool->first; each != NULL; each = each->next) {
-        count += each->state == state;
-    }
-    return count;
 }
 
 /* The first story runs alone until its workers work. A bad worker would fail in every story. */

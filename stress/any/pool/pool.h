@@ -18,6 +18,7 @@ struct player {
     pid_t pid;   /* 0 = none */
     int socket;
     int64_t lease;   /* of all its stories, because a worker may keep the first one that it gets */
+    bool has_victim;   /* it has kept A */
 };
 
 struct pool {
