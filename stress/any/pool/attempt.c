@@ -103,6 +103,19 @@ void attempt_judge(struct run *run, const bool *accepted)
     run->result = result_of(run, accepted);
 }
 
+/* A request for an old key may have drawn the fault away. And a script that an earlier run has
+ * flushed leads A onto another path than the one that the fault is for. */
+static bool shows_earlier_run(const struct timeline *timeline)
+{
+    for (size_t i = 0; i < timeline->count && timeline->events[i].kind != SERVER_FULL; i++) {
+        const struct event *event = &timeline->events[i];
+        if (event->worker == VICTIM && strstr(event->text, "-NOSCRIPT") != NULL) {
+            return true;
+        }
+    }
+    return timeline->names_old_key;
+}
+
 bool attempt_needs_new_victim(const struct run *run)
 {
     bool has_two_holders = false;
@@ -113,9 +126,8 @@ bool attempt_needs_new_victim(const struct run *run)
         has_other_finding |= breach->event != NULL && breach->grants[0] == NULL;
     }
 
-    /* A request for an old key may have drawn the fault away from this run's own request. */
     bool is_proven = has_two_holders ? run->result == VIOLATION || run->result == ACCEPTED
-                                     : run->result == PASSED && !run->timeline.names_old_key;
+                                     : run->result == PASSED && !shows_earlier_run(&run->timeline);
     return run->timeline.has_used_victim && (has_other_finding || !is_proven);
 }
 

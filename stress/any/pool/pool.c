@@ -94,16 +94,6 @@ static bool may_share(const struct pool *pool, const struct job *job)
            (job->story.traits & IS_FAULT) != 0;
 }
 
-/* After that, a client may use its fallback for ever. */
-static bool flushes_scripts(const struct story *story)
-{
-    bool flushes = false;
-    for (int i = 0; i < story->count; i++) {
-        flushes = flushes || story->steps[i].aim.refusal == REFUSAL_NOSCRIPT;
-    }
-    return flushes;
-}
-
 /* True: the stage is still open. */
 static bool play(struct stage *stage, const struct story *story, int fd, bool measures)
 {
@@ -115,7 +105,6 @@ static bool play(struct stage *stage, const struct story *story, int fd, bool me
 
     struct opening opening = {*stage->subject, is_open && measures ? memory_of(stage) : 0};
     stage->keeps = stage->keeps && is_open;
-    stage->keeps_victim = stage->subject->is_costly && !flushes_scripts(story);
     if (transfer(fd, &opening, sizeof opening, true) && is_open) {
         steps_play(stage, story->steps, story->count);
     }
@@ -135,8 +124,7 @@ static bool play(struct stage *stage, const struct story *story, int fd, bool me
 static bool await_story(struct stage *stage, struct story *story, int fd)
 {
     struct timeline *timeline = stage->timeline;
-    timeline->ending = END_COMPLETE;   /* the last story may have ended early */
-    *timeline->why = '\0';
+    steps_tidy_up(stage);
     timeline->has_used_victim = stage->workers[VICTIM].process.pid != 0;
 
     struct pollfd input = {fd, POLLIN, 0};
@@ -223,15 +211,15 @@ static void finish(struct pool *pool, struct job *job)
     run->seconds += in_seconds(relay_clock_us() - job->began);
     attempt_judge(run, pool->accepted);
 
-    if (attempt_needs_new_victim(run)) {
+    bool repeats = run->result == NOT_PROVEN && run->timeline.ending == END_SLOW &&
+                   run->attempts < pool->attempts && stage_interrupted == 0;
+    if (!repeats && attempt_needs_new_victim(run)) {
         job->story.needs_new_victim = true;
         job->state = JOB_QUEUED;
         run->attempts--;   /* for the same lease */
         return;
     }
 
-    bool repeats = run->result == NOT_PROVEN && run->timeline.ending == END_SLOW &&
-                   run->attempts < pool->attempts && stage_interrupted == 0;
     if (repeats) {
         pool->on_repeat(run);
     } else {

@@ -30,8 +30,7 @@ struct stage {
     struct worker workers[WORKERS];
     char directory[SERVER_PATH_MAX];
     uint64_t dice;
-    bool keeps;             /* the story's ending spares the workers that no fault has hit */
-    bool keeps_victim;      /* and also A */
+    bool keeps;             /* the story's ending spares workers, for another story */
     bool shifts_workers;    /* set by the owner: their clocks can jump            */
     const struct worker *unheard;   /* it slept through a probe without a reply; or NULL */
     int64_t paused_until;   /* the planned end of the story's last pause         */

@@ -66,4 +66,7 @@ struct step {
  * another story are spared. That flag is cleared if the stage itself cannot. */
 void steps_play(struct stage *stage, const struct step *steps, int count);
 
+/* Prepares a stage that is kept for its next story. It spoils the timeline of the last one. */
+void steps_tidy_up(struct stage *stage);
+
 #endif /* ANY_STEPS_H */
