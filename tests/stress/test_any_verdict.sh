@@ -176,7 +176,7 @@ check 'a worker may complain and exit at its start' counts 0 '1 passed'
 
 collect pings
 check "an excerpt has the waiter's last request" says 'runs for B: "SET"'
-check 'and no PING' eval '! grep -q "P[IO]NG" "$out"'
+check 'and no PING' eval '! says PING && ! says PONG'
 collect cold
 check 'a slow first wait does not prevent a proof' counts 0 '1 passed'
 collect leaks

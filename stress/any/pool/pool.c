@@ -134,7 +134,7 @@ static bool await_story(struct stage *stage, struct story *story, int fd)
         return false;
     }
 
-    /* If the old A has ended the timeline meanwhile, the flag stays, so that the run is repeated. */
+    /* If the old A has ended the timeline meanwhile, the flag stays, and the run is repeated. */
     if (story->needs_new_victim && timeline->ending == END_COMPLETE) {
         worker_kill(&stage->workers[VICTIM]);
         timeline->has_used_victim = false;
