@@ -100,6 +100,21 @@ static bool lacks_required(const struct verdict *verdict)
     return settings.require_exercised && verdict_good(verdict) && verdict_missed(verdict) > 0;
 }
 
+static void list_limits(struct verdict *verdict)
+{
+    memcpy(verdict->limits, run.sightings.limits, sizeof run.sightings.limits);
+    const char **next = &verdict->limits[LOOKOUT_LIMITS];
+    *next++ = run.refusal;
+
+    if ((verdict->traits & TRAIT_POLLS) != 0) {
+        *next++ = "to test hand-offs: waiters get no notifications, and poll; see dlock doctor";
+    }
+    if (settings.url != NULL && !run.work.one_server) {
+        *next = "to check stored leases, or what a cancelled or failed acquire leaves: "
+                "it needs a single server, or private ones";
+    }
+}
+
 static bool reach_verdict(const struct history *history, struct verdict *verdict)
 {
     if (!judge(history, verdict)) {
@@ -108,8 +123,7 @@ static bool reach_verdict(const struct history *history, struct verdict *verdict
     }
     memcpy(verdict->chosen, run.faults, sizeof verdict->chosen);
     expect_situations(verdict);
-    memcpy(verdict->limits, run.sightings.limits, sizeof run.sightings.limits);
-    verdict->limits[LOOKOUT_LIMITS] = run.refusal;
+    list_limits(verdict);
     for (int i = 0; i < run.crew.trouble_count; i++) {
         verdict_add(verdict, &run.crew.troubles[i]);
     }
@@ -196,9 +210,10 @@ int say_verdict(void)
         .expiry_ms = settings.expiry_ms,
         .tapes = run.work.witness->tapes,
         .faults = &run.fault_tape,
+        .pauses = run.history.pauses,
         .changes = run.sightings.changes,
         .setup = setup_of_servers(),
-        .traits = run.work.traits,
+        .traits = worker_traits(&run.work),
         .replicated = run.replicated || run.sightings.replicated,
         .awaits_replicas = settings.replicas > 0 || run.sightings.awaits_replicas,
         .one_server = run.work.one_server && !run.sightings.several_masters,

@@ -1,6 +1,7 @@
 /* Prepares the servers, the witness and the nemesis, and removes them after the run. */
 #include "stress/mutex/setup.h"
 #include "dlock.h"
+#include "stress/mutex/monitor/pulse.h"
 #include "stress/mutex/monitor/queries.h"
 #include "stress/mutex/monitor/stragglers.h"
 #include "stress/mutex/run.h"
@@ -58,6 +59,15 @@ static bool prepare_witness(void)
         complain("no memory: %s", strerror(errno));
     }
     return run.work.witness != NULL;
+}
+
+static bool prepare_pulse(void)
+{
+    bool has_started = pulse_start();
+    if (!has_started) {
+        complain("no new process: %s", strerror(errno));
+    }
+    return has_started;
 }
 
 /* The number of different clocks that dlock allows. A replica has its master's clock. Sharers need
@@ -328,7 +338,7 @@ bool prepare(void)
         announce_effects();
         (void)link_prepare_tls(settings.url);
     }
-    if (!prepare_witness() || !prepare_clocks() || !prepare_server()) {
+    if (!prepare_witness() || !prepare_pulse() || !prepare_clocks() || !prepare_server()) {
         return false;
     }
     if (!worker_probe(&run.work, why, sizeof why)) {
@@ -385,6 +395,7 @@ static void remove_keys(const char *url)
 
 void tidy_up(void)
 {
+    run.history.pauses = pulse_stop();
     if (run.nemesis != NULL) {
         nemesis_count(run.nemesis, &run.history);
         nemesis_close(run.nemesis);

@@ -20,6 +20,7 @@ static struct paper {
     struct tape tapes[PROCESSES];
     struct note notes[PROCESSES][NOTES];
     struct fault_tape faults;
+    struct pauses pauses;
     struct fault_note fault_notes[FAULTS_ROOM];
     struct change changes[CHANGES_MAX];
     uint64_t ledger[KEYS];
@@ -39,6 +40,7 @@ static inline void clear(int processes, int keys)
     }
     paper.faults.room = FAULTS_ROOM;
     paper.faults.notes = paper.fault_notes;
+    paper.pauses.count = 0;
     paper.history = (struct history){.processes = processes,
                                      .keys = keys,
                                      .began = 0,
@@ -46,6 +48,7 @@ static inline void clear(int processes, int keys)
                                      .expiry_ms = EXPIRY / 1000,
                                      .tapes = paper.tapes,
                                      .faults = &paper.faults,
+                                     .pauses = &paper.pauses,
                                      .changes = paper.changes,
                                      .ledger = paper.ledger,
                                      .fenced_ledger = paper.fenced_ledger};
@@ -70,6 +73,11 @@ static inline struct fault_note *write_fault(int fault, int process, int64_t fro
     paper.fault_notes[count] =
         (struct fault_note){.from = from, .to = to, .fault = fault, .process = process};
     return &paper.fault_notes[count];
+}
+
+static inline void write_pause(int64_t from, int64_t to)
+{
+    paper.pauses.list[paper.pauses.count++] = (struct window){from, to};
 }
 
 /* What the lookout notes for its nth change, from 1. The note may be changed further. */

@@ -92,6 +92,7 @@ count_keys() {
 mkfifo "$work/orders"
 start_nodes --cluster 3
 passes "the user's cluster" kill-clients --url "$url"
+check "the user's cluster: leftovers are said to be unchecked" says 'failed acquire leaves'
 passes 'a plain URL into it' 'kill-holder|kill-waiter' \
     --url "$(echo "${url%%,*}" | sed 's/+cluster//')"
 stop_nodes "the user's cluster"

@@ -76,6 +76,7 @@ for seconds in 4 30; do
 done
 check "the user's: status 0" is "$status" 0
 check "the user's: connections were killed" json kill-clients '[1-9][0-9]*'
+check "the user's: leftovers are said to be unchecked" says 'cancelled or failed acquire leaves'
 check "the user's: our keys are gone" no_key
 leaves_nothing "the user's"
 

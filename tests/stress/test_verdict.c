@@ -40,6 +40,21 @@ TEST(test_the_table_begins_with_the_verdict)
     }
 }
 
+TEST(test_late_timeouts_in_loops_are_counted_and_not_shown_as_one_long_call)
+{
+    clear(1, 1);
+    hold(0, 10, 20, 30, 1);
+    uint64_t *calls = paper.history.calls;
+    calls[CALL_LOOP_TIMEOUT] = calls[CALL_TIMEOUT] = 100;
+    calls[CALL_LOOP_LATE] = 70;
+    judged();
+
+    char *text = written(verdict_print);
+    assert_non_null(strstr(text, "70 of 100 timeouts in event loops"));
+    assert_null(strstr(text, " s to "));
+    free(text);
+}
+
 TEST(test_the_json_is_one_and_has_its_names)
 {
     static const char *const names[] = {

@@ -36,7 +36,7 @@ void missing_update(struct missing *missing, const struct nemesis_options *optio
     history.keys = options->work->keys;
     history.ended = now_us();
     history.expiry_ms = options->expiry_ms;
-    history.traits = options->work->traits;
+    history.traits = worker_traits(options->work);
     history.tapes = tapes;
     history.faults = options->tape;
     history.ledger = history.fenced_ledger = no_ledger;

@@ -65,11 +65,6 @@ struct grant {
     const struct hold *hold;
 };
 
-struct window {
-    int64_t from;
-    int64_t to;
-};
-
 /* In order of time; no two of them touch. */
 struct windows {
     struct window *list;
@@ -152,6 +147,9 @@ const struct window *windows_meet(const struct windows *windows, int64_t from, i
 
 void make_all_windows(struct court *court, int64_t settle);
 bool was_disturbed(const struct court *court, int process, int64_t from, int64_t to);
+
+/* For how long the machine stood still between these two instants. */
+int64_t paused_us(const struct history *history, int64_t from, int64_t to);
 
 /* The longest part of these that no fault disturbs. */
 struct window quiet_part(const struct windows *disturbed, int64_t from, int64_t to);

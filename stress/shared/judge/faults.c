@@ -159,10 +159,22 @@ void make_all_windows(struct court *court, int64_t settle)
     }
 }
 
+int64_t paused_us(const struct history *history, int64_t from, int64_t to)
+{
+    int count = history->pauses == NULL ? 0 : history->pauses->count;
+    int64_t sum = 0;
+    for (int i = 0; i < count; i++) {
+        const struct window *pause = &history->pauses->list[i];
+        sum += larger(0, smaller(pause->to, to) - larger(pause->from, from));
+    }
+    return sum;
+}
+
 bool was_disturbed(const struct court *court, int process, int64_t from, int64_t to)
 {
     return windows_meet(&court->disturbs[process], from, to) != NULL ||
-           windows_meet(&court->disturbs[court->history->processes], from, to) != NULL;
+           windows_meet(&court->disturbs[court->history->processes], from, to) != NULL ||
+           paused_us(court->history, from, to) > 0;
 }
 
 struct window quiet_part(const struct windows *disturbed, int64_t from, int64_t to)

@@ -65,6 +65,7 @@ enum manner {
     X(RETRY, "with_retries", "acquires with retry_count") \
     X(EXHAUSTED, "out_of_retries", "of these used up their retries") \
     X(MISCOUNTED, "odd_retries", "of those had too short pauses, or other attempts") \
+    X(ENDLESS, "with_endless_retries", "acquires with more retries than they can use up") \
     X(CANCEL, "cancelled", "tokens cancelled before a call, or at a random time") \
     X(CANCEL_AT_GRANT, "cancelled_at_grant", "tokens cancelled as a grant could arrive") \
     X(CLEANED, "checked_for_leftovers", \
@@ -77,7 +78,10 @@ enum manner {
     X(LATE, "late_timeouts", "of these ended over 50 ms late") \
     X(STARTED_RELEASE, "started_releases", "non-blocking releases") \
     X(LOOP_RENEWAL, "loop_renewals", "renewals seen in an event loop") \
-    X(LOOP_EXPIRY, "loop_expiries", "locks that ended although an event loop renewed them") \
+    X(LOOP_EXPIRY, "loop_expiries", \
+      "locks with auto_renew ended in a loop, as faults or delays can cause") \
+    X(NEAR_EXPIRY, "near_loop_expiries", "of these had a server near enough for a renewal") \
+    X(OVERSLEPT, "overslept", "acquires whose loop was blocked for a lease, on purpose") \
     X(WATCHED, "with_on_lost", "acquires with on_lost") \
     X(ON_LOST, "on_lost", "calls of on_lost") \
     X(THREAD, "thread_acquires", "acquires by further threads on a factory")
@@ -254,7 +258,8 @@ enum trait {
     TRAIT_LIMITS = 1 << 10,     /* some requests accept one seat fewer           */
     TRAIT_AUDITS = 1 << 11,     /* holders check their leases on private servers */
     TRAIT_STRAGGLERS = 1 << 12, /* see stress/mutex/monitor/stragglers.h         */
-    TRAIT_TLS = 1 << 13         /* private servers with TLS                      */
+    TRAIT_TLS = 1 << 13,        /* private servers with TLS                      */
+    TRAIT_POLLS = 1 << 14       /* the user's servers cannot notify a waiter     */
 };
 
 /* After a wait of 3 s, dlock hands a lease of more than 4 s over for only 2 s, and the waiter must
@@ -279,6 +284,19 @@ static inline int64_t abstain_ms_for(int64_t expiry_ms)
     return (expiry_ms + 999) / 1000 * 1000;
 }
 
+struct window {
+    int64_t from;
+    int64_t to;
+};
+
+enum { PAUSES_MAX = 4096 };
+
+/* When the machine stood still: see stress/mutex/monitor/pulse.h. No two of them overlap. */
+struct pauses {
+    _Atomic int count;
+    struct window list[PAUSES_MAX];
+};
+
 /* The whole run. */
 struct history {
     int processes;
@@ -288,6 +306,7 @@ struct history {
     int64_t expiry_ms;
     const struct tape *tapes;           /* `processes` of them */
     const struct fault_tape *faults;
+    const struct pauses *pauses;        /* NULL = none */
     const struct change *changes;       /* each has one fault note */
     enum setup setup;
     int traits;                         /* bits of enum trait */

@@ -12,6 +12,10 @@ static bool expired_in_maintenance(const struct history *history, const struct h
         history->expiry_ms < OUTLASTS_PAUSE_MS || history->awaits_replicas) {
         return false;
     }
+    if (paused_us(history, hold->until - history->expiry_ms * 1000, hold->until) > 0) {
+        return false;
+    }
+
     for (uint32_t i = 0; i < count; i++) {
         const struct fault_note *note = &history->faults->notes[i];
         if (note->from <= hold->until && note->to >= hold->until - history->expiry_ms * 1000 &&

@@ -78,6 +78,7 @@ static bool court_hear(struct court *court, int64_t settle)
                                        .traits = history->traits,
                                        .began = history->began,
                                        .lasted = history->ended - history->began,
+                                       .paused = paused_us(history, history->began, NEVER),
                                        .expiry_ms = history->expiry_ms};
     if (!court_open(court) || !read_tapes(court)) {
         return false;
@@ -105,7 +106,9 @@ static void judge_keys(struct court *court)
             court->verdict->exercised[SITUATION_DEAD_WAITER] +=
                 reached_dead_waiter(court, &holds[i], solid);
         }
-        count_long_waits(court, solid);
+        if (situation_applies(court->history->traits, SITUATION_LONG_WAIT)) {
+            count_long_waits(court, solid);
+        }
         judge_sharing(court, holds, entered);
         judge_fences(court, holds, entered, solid);
         if (court->history->setup != SETUP_QUORUM) {   /* a split grant can change the order */

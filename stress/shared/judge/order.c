@@ -69,7 +69,7 @@ void judge_wait(struct court *court, const struct hold *hold)
     struct window wait =
         quiet_part(&court->disturbed, hold->asked, smaller(hold->entered, hold->over));
     verdict->longest_wait = larger(verdict->longest_wait, wait.to - wait.from);
-    if (wait.to - wait.from > all) {
+    if (wait.to - wait.from - paused_us(court->history, wait.from, wait.to) > all) {
         find(court, &(struct finding){.kind = FINDING_STARVED,
                                       .key = hold->key,
                                       .process = hold->process,

@@ -130,7 +130,10 @@ int situation_fault(int situation)
 
 bool situation_applies(int traits, int situation)
 {
-    return (situations[situation].trait & ~traits) == 0;
+    bool needs_queue = situation == SITUATION_DEAD_WAITER || situation == SITUATION_LONG_WAIT ||
+                       situation == SITUATION_LOWER_LIMIT;
+    bool lacks_queue = needs_queue && (traits & TRAIT_POLLS) != 0;
+    return !lacks_queue && (situations[situation].trait & ~traits) == 0;
 }
 
 void verdict_expect(struct verdict *verdict, const bool possible[FAULT_COUNT])
@@ -296,11 +299,40 @@ bool finding_numbers(const struct finding *finding, char *text, size_t size)
     return finding->a != 0 || finding->b != 0;
 }
 
+/* A rule about the whole run has counts as its evidence, and no time. False: it is no such rule. */
+static bool print_tally(FILE *out, const uint64_t *calls, int kind)
+{
+    static const char start[] = "           in the whole run,";
+    switch (kind) {
+    case FINDING_OVERDUE:
+        (void)fprintf(out,
+                      "%s %" PRIu64 " of %" PRIu64 " timeouts in event loops were over 50 ms late, "
+                      "but only %" PRIu64 " of %" PRIu64 " in blocking calls\n",
+                      start, calls[CALL_LOOP_LATE], calls[CALL_LOOP_TIMEOUT], calls[CALL_LATE],
+                      calls[CALL_TIMEOUT]);
+        return true;
+    case FINDING_RETRIES:
+        (void)fprintf(out, "%s %" PRIu64 " of the %" PRIu64 " calls that used up their retries\n",
+                      start, calls[CALL_MISCOUNTED], calls[CALL_EXHAUSTED]);
+        return true;
+    case FINDING_UNRENEWED:
+        (void)fprintf(out, "%s %" PRIu64 " locks expired although their server was near\n", start,
+                      calls[CALL_NEAR_EXPIRY]);
+        return true;
+    default:
+        return false;
+    }
+}
+
 /* The first few, by the time since the run began. */
 static void print_examples(FILE *out, const struct verdict *verdict, int kind)
 {
     for (uint64_t i = 0; i < verdict->found[kind] && i < 3; i++) {
         const struct finding *finding = &verdict->examples[kind][i];
+        if (finding->process < 0 && print_tally(out, verdict->calls, kind)) {
+            continue;
+        }
+
         fprintf(out, "%14s%.6f s", "at ", (double)(finding->from - verdict->began) / 1e6);
         if (finding->to > finding->from) {
             fprintf(out, " to %.6f s", (double)(finding->to - verdict->began) / 1e6);
@@ -550,6 +582,15 @@ static void print_stall(FILE *out, const struct verdict *verdict)
     }
 }
 
+static void print_pauses(FILE *out, const struct verdict *verdict)
+{
+    if (verdict->paused > 0) {
+        (void)fprintf(
+            out, "\nPAUSED: this machine stood still for %.1f s, which no call is blamed for\n",
+            (double)verdict->paused / 1e6);
+    }
+}
+
 void verdict_print_outcome(FILE *out, uint64_t acquisitions, uint64_t violations)
 {
     if (violations > 0) {
@@ -584,6 +625,7 @@ void verdict_print(FILE *out, const struct verdict *verdict)
     verdict_say(out, verdict);
     print_findings(out, verdict, true, "violations");
     print_stall(out, verdict);
+    print_pauses(out, verdict);
     print_changes(out, verdict);
     print_exercised(out, verdict);
     print_not_exercised(out, verdict);

@@ -36,10 +36,12 @@
     X(STARVED, "starved", "a waiter was not served in time", true) \
     X(LEFTOVER, "leftovers", "a failed acquire or a release left a lock or a ticket", true) \
     X(CANCEL, "wrong_cancels", "a call ignored its token, or was wrongly cancelled", true) \
-    X(OVERDUE, "overdue", "a call went on long after its limit or its cancel", true) \
+    X(OVERDUE, "overdue", "calls ended too long after their limit or cancel", true) \
     X(RETRIES, "wrong_retries", "retries had the wrong number or too short pauses", true) \
+    X(GAVE_UP, "gave_up", "an acquire gave up although it had retries and time left", true) \
     X(UNRENEWED, "unrenewed", "no event loop renewed a lock", true) \
     X(CALLBACK, "wrong_callbacks", "a callback ran twice, too late, or not at all", true) \
+    X(STALE_GRANT, "stale_grants", "a callback reported a grant whose lease was over", true) \
     X(FALSE_LOSS, "false_losses", "on_lost ran for a lock that was not lost", true) \
     X(SILENT_LOSS, "silent_losses", "on_lost did not run for a lost lock", true) \
     X(CRASHED, "crashed", "a process crashed", true) \
@@ -198,6 +200,7 @@ struct verdict {
     /* times, in microseconds */
     int64_t quiet;              /* for so long no fault was on, nor just over           */
     int64_t longest_wait;       /* in there, of who stands in line                      */
+    int64_t paused;             /* for so long the machine stood still                  */
     int64_t stall_from;         /* the longest time in which nothing was acquired       */
     int64_t stall_to;
     const char *stall_state;    /* as in struct history                                 */

@@ -161,6 +161,7 @@ void verdict_json(FILE *out, const struct verdict *verdict)
     json_number(out, "struck", verdict->struck);
     json_number(out, "turned_away", verdict->turned_away);
     json_number(out, "quiet_us", (uint64_t)verdict->quiet);
+    json_number(out, "paused_us", (uint64_t)verdict->paused);
     json_number(out, "longest_wait_us", (uint64_t)verdict->longest_wait);
     json_number(out, "longest_stall_us", (uint64_t)(verdict->stall_to - verdict->stall_from));
     fprintf(out, "\n");

@@ -144,23 +144,25 @@ static void signal_all(const struct crew *crew, int signal_number)
 }
 
 /* They are asked again and again, because a signal that finds no acquire under way cancels none.
- * Who does not end hangs in a call that is said to be bounded. */
+ * Who does not end hangs in a call that is said to be bounded. The reminders measure the time,
+ * because the clock also runs while the machine is paused. */
 void crew_end(struct crew *crew)
 {
-    int64_t kill_at = now_us() + GRACE_MS * INT64_C(1000);
+    int reminders_left = GRACE_MS / REMIND_MS;
     int64_t remind_at = 0;
     atomic_store(&crew->work->witness->ending, 1);
     while (crew->running > 0) {
         int64_t now = now_us();
-        if (now >= kill_at) {
+        if (now >= remind_at && reminders_left == 0) {
             for (int self = 0; self < crew->work->processes; self++) {
                 if (atomic_load(&crew->work->witness->places[self].pid) > 0) {
                     crew_trouble(crew, FINDING_STUCK, self, -1);
                 }
             }
             signal_all(crew, SIGKILL);
-            kill_at = INT64_MAX;
-        } else if (now >= remind_at && kill_at != INT64_MAX) {
+            remind_at = INT64_MAX;
+        } else if (now >= remind_at) {
+            reminders_left--;
             signal_all(crew, SIGTERM);
             remind_at = now + REMIND_MS * 1000;
         }

@@ -46,16 +46,17 @@ bool worker_probe(const struct work *work, char *why, size_t room)
     return good;
 }
 
-/* Waits for the lock in short calls, so that the user can end the wait between them. */
-static bool sweep_acquire(dlock_factory *factory, const char *name, int64_t expiry_ms,
-                          bool (*is_interrupted)(void))
+/* Acquires the lock and releases it. It waits in short calls, so that the user can end the wait
+ * between them. A paused machine uses up only one of these, even if it lets the lease expire. */
+static bool pass_through(dlock_factory *factory, const char *name, int64_t expiry_ms,
+                         bool (*is_interrupted)(void))
 {
     const dlock_options options = {.expiry_ms = expiry_ms, .wait_ms = SWEEP_CALL_MS};
-    int64_t ends_us = now_us() + (SWEEP_LEASES * expiry_ms + SWEEP_MS) * 1000;
-    while (!dlock_acquire(factory, lock, name, &options)) {
+    int64_t calls_left = (SWEEP_LEASES * expiry_ms + SWEEP_MS) / SWEEP_CALL_MS;
+    while (!dlock_acquire(factory, lock, name, &options) || !dlock_release(lock)) {
         int code = dlock_why(lock)->code;
-        bool may_change = code == DLOCK_TIMEOUT || code == DLOCK_UNREACHABLE;
-        if (!may_change || now_us() >= ends_us || is_interrupted()) {
+        bool may_change = code == DLOCK_TIMEOUT || code == DLOCK_UNREACHABLE || code == DLOCK_LOST;
+        if (!may_change || --calls_left == 0 || is_interrupted()) {
             return false;
         }
     }
@@ -74,7 +75,7 @@ static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms,
     if (unreachable) {
         return true;
     }
-    if (!sweep_acquire(factory, name, expiry_ms, is_interrupted) || !dlock_release(lock)) {
+    if (!pass_through(factory, name, expiry_ms, is_interrupted)) {
         unreachable = dlock_why(lock)->code == DLOCK_UNREACHABLE;
         if (is_interrupted()) {
             return true;

@@ -38,6 +38,9 @@ struct witness {
     _Atomic int promoted_port;      /* of a new master that must store every lease, */
     _Atomic int64_t promoted_until; /* and that holders ask until then, settled or not */
     _Atomic int64_t suspect_since;  /* only a loss after this excuses the latest suspicion */
+    _Atomic bool was_mute;          /* dlock has reported that waiters get no notifications */
+    _Atomic bool has_handed_over;   /* a waiter was served from the queue */
+    _Atomic int64_t quickest_us[KEYS_MAX];   /* of the successful acquires; 0 = there was none */
     struct place places[PROCESSES_MAX];
     _Atomic int64_t inside[ROWS][PROCESSES_MAX];   /* a packed presence; 0 = not inside */
     _Atomic uint64_t last_fence[ROWS];   /* doubled, plus 1 if a writer had it */

@@ -3,6 +3,7 @@
 
 #include "stress/shared/program/program.h"
 #include "stress/shared/workers/parts/holding.h"
+#include "stress/shared/workers/parts/oversleep.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -23,6 +24,14 @@ static void on_signal(int signal_number)
 void worker_key(const struct work *work, int key, char name[WORKER_KEY_MAX])
 {
     snprintf(name, WORKER_KEY_MAX, "%s:%d", work->prefix, key);
+}
+
+/* A fault can stop notifications for a while. On private servers, only a bug stops all of them. */
+int worker_traits(const struct work *work)
+{
+    bool polls = (work->traits & TRAIT_PRIVATE) == 0 && atomic_load(&work->witness->was_mute) &&
+                 !atomic_load(&work->witness->has_handed_over);
+    return work->traits | (polls ? TRAIT_POLLS : 0);
 }
 
 /* The number of processes that a key needs to fill its seats and still have waiters. A slow key
@@ -106,6 +115,9 @@ static void one_round(dlock_factory *factory)
         if (manner == MANNER_BATCH) {
             (void)dlock_release(&locks[1]);
         }
+    }
+    if (oversleep_is_due()) {
+        oversleep();
     }
     breaches_write(me.tape, me.key);
     sleep_us((int64_t)random_below(4 * (uint64_t)me.work->hold_us + 1));

@@ -39,6 +39,9 @@ enum { WORKER_KEY_MAX = 64 };
  * is that of companions.h. */
 void worker_key(const struct work *work, int key, char name[WORKER_KEY_MAX]);
 
+/* The work's traits, and those that the workers have found out so far. */
+int worker_traits(const struct work *work);
+
 /* A process's whole life; answers its exit status, 0: all went as it should. Ends when the witness
  * says so; SIGTERM ends a waiting. `birth` makes the random choices of one that takes the place of
  * another differ. */

@@ -153,6 +153,13 @@ static void expire_in_failover(int64_t expiry_ms, enum manner manner, enum plan 
     write_fault(FAULT_FAILOVER, -1, 1000, 2000)->plan = plan;
 }
 
+TEST(test_a_paused_machine_cannot_renew_during_maintenance)
+{
+    expire_in_failover(4000, MANNER_RENEW, PLAN_KEPT);
+    write_pause(3000, 4000000);
+    assert_good();
+}
+
 TEST(test_a_renewed_lease_of_four_seconds_outlasts_maintenance)
 {
     expire_in_failover(4000, MANNER_RENEW, PLAN_KEPT);

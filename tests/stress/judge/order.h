@@ -124,6 +124,21 @@ TEST(test_who_slept_through_its_turn_may_be_overtaken)
     assert_bad(FINDING_OVERTAKEN, 1);
 }
 
+TEST(test_a_paused_machine_starves_no_waiter)
+{
+    const int64_t minute = 60000000;
+    clear(2, 1);
+    paper.history.ended = 2 * minute;
+    hold(0, 10, 20, 30, 1);
+    wait_in_line(1, MANNER_QUEUE, 100, 110);
+    serve(1, minute, minute + 10, 2);
+
+    write_pause(200, minute / 2);
+    assert_bad(FINDING_STARVED, 1);
+    write_pause(minute / 2, minute);
+    assert_good();
+}
+
 TEST(test_waits_that_nothing_explains_are_found)
 {
     clear(2, 1);

@@ -9,6 +9,7 @@ enum {
     STALE_ONE_IN = 32,   /* of the holds: a stale extend reaches the server */
     EXCESS_MS = 25,      /* a stored lease may be rounded up, or a clock be corrected */
     LATE_LEASES = 3,     /* after max_hold_ms: a renewal and a failover's check can be sent late */
+    NEAR_TRIPS = 4,      /* round trips to a near server fit into a lease */
     RENEWAL_MS = 2       /* a validity that seems to grow by so little was rounded */
 };
 
@@ -196,6 +197,13 @@ static bool loop_renews(void)
     return me.style == STYLE_LOOP && me.options.auto_renew && me.options.max_hold_ms == 0;
 }
 
+/* A renewal takes as long as an acquire of a free lock, and has at least half a lease for that. */
+static bool is_server_near(void)
+{
+    int64_t usable_us = (me.options.expiry_ms - me.margin_ms) * 1000;
+    return NEAR_TRIPS * atomic_load(&me.witness->quickest_us[me.key]) < usable_us;
+}
+
 /* As still_inside(), after a sleep, in which only a renewal can have lengthened the validity. */
 static bool still_renewed(void)
 {
@@ -204,6 +212,9 @@ static bool still_renewed(void)
     bool was_renewed = me.until > before + me.lease_ms * 100;   /* by more than rounding */
     if (loop_renews() && (!inside || was_renewed)) {
         call_count(me.witness, inside ? CALL_LOOP_RENEWAL : CALL_LOOP_EXPIRY);
+    }
+    if (loop_renews() && !inside && is_server_near()) {
+        call_count(me.witness, CALL_NEAR_EXPIRY);
     }
     return inside;
 }

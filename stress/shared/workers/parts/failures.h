@@ -7,6 +7,18 @@
 
 enum { SETTLE_TURNS = 50, SETTLE_US = 2000, LATE_TIMEOUT_US = 50000 };
 
+enum { ENDLESS_RETRIES = 1000000000 };   /* more than the longest run has time for */
+
+static bool is_endless(const dlock_options *options)
+{
+    return options->wait_ms == DLOCK_FOREVER || options->retry_count == ENDLESS_RETRIES;
+}
+
+static bool has_few_retries(const dlock_options *options)
+{
+    return options->retry_count > 0 && !is_endless(options);
+}
+
 /* What was known before the call. */
 struct precedent {
     dlock_stats stats;
@@ -18,7 +30,7 @@ struct precedent {
 static struct precedent precedent_take(const dlock_options *options)
 {
     struct precedent before = {0};
-    bool is_checked = options->cancel_token != NULL || options->retry_count > 0;
+    bool is_checked = options->cancel_token != NULL || has_few_retries(options);
     if (is_checked && me.owner[0] != 0) {
         before.is_clean = audit_factory_remains(me.work, me.key, me.owner) == REMAINS_NONE;
     }
@@ -73,7 +85,7 @@ static void limit_judge(int64_t began, int64_t wait_ms)
 {
     int64_t late_us = now_us() - began - wait_ms * 1000;
     if (late_us > OVERDUE_US) {
-        breach_note(FINDING_OVERDUE, began);
+        breach_note(FINDING_OVERDUE, began + wait_ms * 1000);
     }
     if (dlock_why(lock)->code != DLOCK_TIMEOUT) {
         return;
@@ -83,6 +95,22 @@ static void limit_judge(int64_t began, int64_t wait_ms)
     call_count(me.witness, has_loop ? CALL_LOOP_TIMEOUT : CALL_TIMEOUT);
     if (late_us > LATE_TIMEOUT_US) {
         call_count(me.witness, has_loop ? CALL_LOOP_LATE : CALL_LATE);
+    }
+}
+
+/* An acquire has failed with this code. TIMEOUT can end even an endless one, if its grant expires
+ * before it is delivered. cancel_judge() judges the calls that have a token. */
+static void refusal_judge(int code)
+{
+    bool calls_for_retry = code == DLOCK_UNREACHABLE || code == DLOCK_BUSY;
+    if (calls_for_retry && is_endless(&me.options)) {
+        breach_note(FINDING_GAVE_UP, me.round_at);
+    }
+
+    bool may_be_cancelled =
+        me.options.cancel_token != NULL || atomic_load(&me.witness->ending) != 0;
+    if (code == DLOCK_CANCELLED && !may_be_cancelled) {
+        breach_note(FINDING_CANCEL, me.round_at);
     }
 }
 
