@@ -56,7 +56,9 @@ freeze() {
     frozen=$(cat /proc/[0-9]*/stat 2>/dev/null |
         awk -v run="$running" -v spared="($2)" \
             '($1 == run || $4 == run) && $2 != spared { print $1 }')
-    echo "$frozen" | xargs sh -c 'kill -s STOP "$@"; sleep "$0"; kill -s CONT "$@"' "$1"
+    for pid in $frozen; do kill -s STOP "$pid"; done
+    sleep "$1"
+    for pid in $frozen; do kill -s CONT "$pid"; done
     end TERM
 }
 

@@ -3,6 +3,7 @@
 #ifndef BREACHES_H
 #define BREACHES_H
 
+#include "dlock.h"
 #include "stress/shared/workers/witness.h"
 
 /* `finding` is an enum finding_kind. The fault that may explain it happened after `since`. */
@@ -13,6 +14,15 @@ void breach_note_at(int finding, int64_t since, int64_t at);
 
 /* Moves them to the tape, as notes about this key. */
 void breaches_write(struct tape *tape, int key);
+
+enum { ENDLESS_RETRIES = 1000000000 };   /* more than the longest run has time for */
+
+/* Must an acquire with retries left go on, and not end with this code? TIMEOUT can end any acquire,
+ * if its grant expires before it is delivered. */
+static inline bool calls_for_retry(int code)
+{
+    return code == DLOCK_UNREACHABLE || code == DLOCK_BUSY;
+}
 
 void call_count(struct witness *witness, enum call_kind kind);
 

@@ -7,8 +7,6 @@
 
 enum { SETTLE_TURNS = 50, SETTLE_US = 2000, LATE_TIMEOUT_US = 50000 };
 
-enum { ENDLESS_RETRIES = 1000000000 };   /* more than the longest run has time for */
-
 static bool is_endless(const dlock_options *options)
 {
     return options->wait_ms == DLOCK_FOREVER || options->retry_count == ENDLESS_RETRIES;
@@ -98,12 +96,10 @@ static void limit_judge(int64_t began, int64_t wait_ms)
     }
 }
 
-/* An acquire has failed with this code. TIMEOUT can end even an endless one, if its grant expires
- * before it is delivered. cancel_judge() judges the calls that have a token. */
+/* An acquire has failed with this code. cancel_judge() judges the calls that have a token. */
 static void refusal_judge(int code)
 {
-    bool calls_for_retry = code == DLOCK_UNREACHABLE || code == DLOCK_BUSY;
-    if (calls_for_retry && is_endless(&me.options)) {
+    if (calls_for_retry(code) && is_endless(&me.options)) {
         breach_note(FINDING_GAVE_UP, me.round_at);
     }
 
