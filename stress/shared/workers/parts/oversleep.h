@@ -1,5 +1,5 @@
 /* An event loop starts an acquire, and then blocks for longer than the lease. The callback must not
- * report that grant. This uses a partner key, so that it keeps no waiter of a judged key waiting. */
+ * report that grant. This uses a partner key, so that it blocks no key that is judged. */
 #ifndef WORKER_OVERSLEEP_H
 #define WORKER_OVERSLEEP_H
 
