@@ -1,0 +1,47 @@
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.util.concurrent.TimeUnit;
+import org.redisson.Redisson;
+import org.redisson.api.RLock;
+import org.redisson.api.RedissonClient;
+import org.redisson.config.Config;
+
+/** The worker for Redisson's RLock, with default settings and an explicit lease. */
+public class Worker {
+    private static final long WAIT_MS = 60_000;
+
+    public static void main(String[] args) throws IOException, InterruptedException {
+        Config config = new Config();
+        config.useSingleServer().setAddress(System.getenv("REDIS_URL"));
+        RedissonClient client = Redisson.create(config);
+        System.out.println("ready redisson " + Redisson.class.getPackage().getImplementationVersion());
+
+        BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
+        for (String line; (line = commands.readLine()) != null; ) {
+            String[] words = line.split(" ");
+            System.out.println(answer(client.getLock(words[1]), words));
+        }
+        System.exit(0); // Redisson's threads would keep the JVM alive.
+    }
+
+    private static String answer(RLock lock, String[] words) throws InterruptedException {
+        try {
+            return switch (words[0]) {
+                case "acquire" -> {
+                    long lease = Long.parseLong(words[2]);
+                    yield lock.tryLock(WAIT_MS, lease, TimeUnit.MILLISECONDS) ? "acquired" : "busy";
+                }
+                case "release" -> {
+                    lock.unlock();
+                    yield "released";
+                }
+                default -> lock.isHeldByCurrentThread() ? "yes" : "no";
+            };
+        } catch (IllegalMonitorStateException notHeld) {
+            return "lost";
+        } catch (RuntimeException error) {
+            return "error " + error.toString().replace('\n', ' ');
+        }
+    }
+}
