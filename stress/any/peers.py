@@ -15,11 +15,16 @@ import sys
 REPORTS = pathlib.Path("build/peers")
 NOTES = pathlib.Path("stress/any/peers.txt")
 WORKERS = "stress/any/workers"
+REDSYNC = "build/workers/redsync/worker"
 
 
 def commands(dlock):
+    redis_py = f"{sys.executable} {WORKERS}/redis_py.py"
     return {
-        "redis-py": f"{sys.executable} {WORKERS}/redis_py.py",
+        "redisson": "build/workers/redisson/worker",
+        "redsync": REDSYNC,
+        "redis-py": redis_py,
+        "redis-py-retries": f"env PYTHONPATH=build/peers-pip {redis_py}",
         "redlock": f"node {WORKERS}/redlocks.js redlock",
         "redlock5": f"node {WORKERS}/redlocks.js redlock5",
         "redis-semaphore": f"node {WORKERS}/semaphore.js",
@@ -34,7 +39,7 @@ def commands(dlock):
 def quorum_commands(dlock):
     modules = "redlock", "redlock5", "redis-semaphore", "redlock-universal"
     locks = {module: f"node {WORKERS}/redlocks.js {module}" for module in modules}
-    locks.update({"dlock": dlock, "dlock-waiting": f"{dlock} waiting"})
+    locks.update({"redsync": REDSYNC, "dlock": dlock, "dlock-waiting": f"{dlock} waiting"})
     return {f"{name}-quorum": command for name, command in locks.items()}
 
 

@@ -1,10 +1,13 @@
 """The worker for redis-py's Lock."""
 import os
 import sys
+from urllib.parse import urlsplit
 
 import redis
 
-client = redis.Redis.from_url(os.environ["REDIS_URL"])
+# Create the client as your program does. In redis-py 8 this one retries, and from_url() does not.
+url = urlsplit(os.environ["REDIS_URL"])
+client = redis.Redis(host=url.hostname, port=url.port)
 print("ready redis-py", redis.__version__, flush=True)
 for line in sys.stdin:
     verb, key, *lease_ms = line.split()

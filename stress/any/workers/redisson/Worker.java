@@ -15,7 +15,8 @@ public class Worker {
         Config config = new Config();
         config.useSingleServer().setAddress(System.getenv("REDIS_URL"));
         RedissonClient client = Redisson.create(config);
-        System.out.println("ready redisson " + Redisson.class.getPackage().getImplementationVersion());
+        String version = Redisson.class.getPackage().getImplementationVersion();
+        System.out.println("ready redisson " + version);
 
         BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = commands.readLine()) != null; ) {

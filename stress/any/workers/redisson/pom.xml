@@ -4,6 +4,12 @@
   <artifactId>redisson-worker</artifactId>
   <version>1</version>
 
+  <properties>
+    <out>target</out>
+    <maven.compiler.release>17</maven.compiler.release>
+    <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+  </properties>
+
   <dependencies>
     <dependency>
       <groupId>org.redisson</groupId>
@@ -13,7 +19,16 @@
   </dependencies>
 
   <build>
+    <sourceDirectory>.</sourceDirectory>
+    <directory>${out}</directory>
     <plugins>
+      <plugin>
+        <artifactId>maven-compiler-plugin</artifactId>
+        <version>3.13.0</version>
+        <configuration>
+          <compilerArgument>-Xlint:all</compilerArgument>
+        </configuration>
+      </plugin>
       <plugin>
         <artifactId>maven-dependency-plugin</artifactId>
         <version>3.8.1</version>
