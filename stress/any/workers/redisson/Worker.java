@@ -19,9 +19,13 @@ public class Worker {
         System.out.println("ready redisson " + version);
 
         BufferedReader commands = new BufferedReader(new InputStreamReader(System.in));
+        RLock lock = null;
         for (String line; (line = commands.readLine()) != null; ) {
             String[] words = line.split(" ");
-            System.out.println(answer(client.getLock(words[1]), words));
+            if (words[0].equals("acquire")) {
+                lock = client.getLock(words[1]); // Kept, because it remembers the lease.
+            }
+            System.out.println(answer(lock, words));
         }
         System.exit(0); // Redisson's threads would keep the JVM alive.
     }
