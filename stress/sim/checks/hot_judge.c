@@ -25,10 +25,11 @@ static bool counts_grants(const struct world *world)
 }
 
 /* An idle inbox may still lead to a former master, long after that fault. The server takes such a
- * waiter for dead, and drops its ticket. The waiter then returns with a new owner. */
+ * waiter for dead, and drops its ticket. The waiter then returns with a new owner. A waiter whose
+ * grant an operator breaks before it is confirmed has had its turn. */
 static bool stays_in_line(const struct hand *hand)
 {
-    bool has_place = hand->arrival > 0 && !hand->stepped_out && !hand->unheard;
+    bool has_place = hand->arrival > 0 && !hand->stepped_out && !hand->unheard && !hand->was_served;
     return has_place && is_waiting(hand) && all_is_well(hand) &&
            strcmp(hand->ticket, lock_owner(hand->lock)) == 0;
 }
@@ -62,6 +63,7 @@ static void note_arrival(struct world *world, const struct order *order)
     }
     if (hand != NULL) {
         hand->returned_with = order->score;
+        hand->was_served = false;
     }
 }
 
@@ -84,6 +86,9 @@ void judge_hot_command(struct world *world, const struct order *order, const str
         }
 
         world->hot.grants += counts_grants(world);
+        if (holder->hand != NULL) {
+            holder->hand->was_served = true;
+        }
         if (holder->hand != NULL && all_is_well(holder->hand)) {
             judge_turn(world, holder->hand, scene);
         }
