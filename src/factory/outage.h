@@ -56,7 +56,7 @@ static inline void dlocki_outage_end(dlocki_outage *outage)
 
 /* --- single attempts */
 
-/* True: this attempt skips the server. Otherwise dlocki_outage_follow must see each of its steps. */
+/* True: this attempt skips the server. Otherwise dlocki_outage_follow must see all its steps. */
 static bool dlocki_outage_consult(dlocki_outage *outage, dlocki_record *lock, int64_t now)
 {
     int64_t test_at = dlocki_most(outage->silent_until, outage->tested_until);

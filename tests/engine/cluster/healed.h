@@ -79,7 +79,7 @@ TEST(a_master_that_replies_with_an_error_is_not_skipped)
     servers_end();
 }
 
-/* Calls come for 10 s, and each is cancelled after 300 ms. Returns how many have waited that long. */
+/* Calls come for 10 s, and each is cancelled after 300 ms. Returns how many waited that long. */
 static int impatient_calls_cancelled(void)
 {
     int cancelled = 0;
