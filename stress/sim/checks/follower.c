@@ -27,6 +27,17 @@ void news_send(struct socket *socket, struct news news)
     }
 }
 
+/* If this replaces a misleading announcement, the client must first ask that sentinel again. */
+static void announcement_keep(struct client *client, int sentinel, struct news news)
+{
+    struct news *last = &client->announcements[sentinel];
+    bool was_believed = last->read_at > 0 && news.read_at < last->read_at + BELIEVED_US;
+    if (client->no_epoch && was_believed && last->replaced == client->world->fleet.master) {
+        client->recounts_until = news.read_at + COUNTED_US;
+    }
+    *last = news;
+}
+
 void news_read(struct world *world, struct socket *socket, size_t count)
 {
     socket->heard += count;
@@ -38,7 +49,7 @@ void news_read(struct world *world, struct socket *socket, size_t count)
         *(news.replaced >= 0 ? &socket->announcement : &socket->vote) = news;
         socket->asked_again = socket->asked_again && news.replaced >= 0;
         if (news.replaced >= 0) {
-            world->clients[socket->client].announcements[socket->server - SENTINEL] = news;
+            announcement_keep(&world->clients[socket->client], socket->server - SENTINEL, news);
         }
         memmove(socket->news, socket->news + 1, sizeof socket->news - sizeof news);
         socket->news_count--;
@@ -65,7 +76,7 @@ static const struct sentinel *informer(const struct client *client, const struct
 static int64_t misled_until(const struct client *client)
 {
     const struct fleet *fleet = &client->world->fleet;
-    int64_t until = 0;
+    int64_t until = client->recounts_until;
     for (int i = 0; i < SENTINELS && client->no_epoch; i++) {
         const struct news *news = &client->announcements[i];
         if (news->read_at > 0 && news->replaced == fleet->master) {
