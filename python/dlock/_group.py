@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, NamedTuple, overload
 from ._arguments import Request
 from ._errors import Error, Lost, Unreachable
 from ._gathering import WIDTH, Gathering
-from ._holding import Holding
 from ._lock import Lock
 from ._loss import watch_in_loop, watch_in_thread
 from ._native import Handle
 from ._steps import Steps, Wait, run, run_async
 from ._waiting import may_block, running_loop
+from ._with import Holding
 
 if TYPE_CHECKING:
     from ._locks import Locks
