@@ -24,7 +24,7 @@ done <"$work/messages"
 # A check's name is the first string that say() gets, apart from those in the level's condition.
 code cli/doctor/*.c | grep -oE '\<say\([^;]*' | sed -E 's/"[^"]*"\)//g' | cut -s -d '"' -f 2 |
     sort -u >"$work/checks"
-quoted docs/contributing/internals.md check | sort | diff - "$work/checks" >"$out"
+quoted docs/command.md check | sort | diff - "$work/checks" >"$out"
 check 'the page has exactly the checks of doctor' is $? 0
 
 echo "$passed passed, $failed failed"
