@@ -55,6 +55,8 @@ WHAT IT GUARANTEES
        the lock, or else it expires.
     4. A release hands the lock to the waiter that joined the queue first. That waiter must still be
        connected, and the server must allow SUBSCRIBE, PUBLISH and PUBSUB NUMSUB.
+    5. Each exclusive holder gets a larger fence than the holder before it, unless servers lose data
+       or their clocks go back.
 
 WHAT IT DOES NOT
     1. It cannot stop a process that was paused beyond its lease from writing. Send dlock_fence()
