@@ -23,7 +23,7 @@ def redis(*words):
         connection.sendall(" ".join(f'"{word}"' for word in words).encode() + b"\r\n")
         reply = connection.recv(4096).decode()
     if reply.startswith("-") or not reply.endswith("\r\n"):
-        raise OSError(reply.strip() or "no reply")
+        raise OSError(" ".join(reply.split()) or "no reply")  # an answer must be one line
     last_line = reply.splitlines()[-1]
     return None if last_line in ("$-1", "*-1", ":0") else last_line
 
