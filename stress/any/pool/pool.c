@@ -17,7 +17,7 @@
 
 enum {
     JOBS_PER_PROCESSOR = 16,
-    COSTLY_START = 500 * MS,     /* of processor time, for one worker */
+    COSTLY_START = 300 * MS,     /* of processor time, for one worker */
     EVENTS_AHEAD_MAX = 400000,   /* of the results that wait for an earlier story */
     POLL_MS = 200      /* a signal may come just before poll() */
 };

@@ -10,10 +10,12 @@ mvn --batch-mode --quiet --file "$(dirname "$0")" -Dout="$out" \
 cd "$out"
 jar --create --file worker.jar -C classes .
 
-# The test starts many JVMs, so these flags make a start cheap. The JVM's warnings must not go to
+# The test starts many JVMs, so these flags make a start cheap: it compiles less, touches less
+# memory, and does not load the flight recorder for Netty. The JVM's warnings must not go to
 # standard output, where they would count as answers.
 cat >java.args <<END
--XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:-UsePerfData
+-XX:TieredStopAtLevel=1 -XX:CompileThresholdScaling=5 -XX:+UseSerialGC -Xmn4m -XX:-UsePerfData
+-Dio.netty.jfr.enabled=false -Dio.netty.allocator.type=unpooled
 -Xlog:disable -Xlog:all=warning:stderr -Dslf4j.internal.verbosity=ERROR
 -cp "$out/worker.jar:$(cat classpath)" Worker
 END
