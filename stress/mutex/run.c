@@ -1,5 +1,6 @@
 /* Runs the processes and the faults until the time is over. */
 #include "stress/mutex/run.h"
+#include "stress/mutex/monitor/pulse.h"
 #include "stress/mutex/settings.h"
 #include "stress/shared/program/program.h"
 #include "stress/shared/servers/disk_watch.h"
@@ -133,8 +134,9 @@ bool run_processes(void)
     run.ended = now_us();
     crew_end(&run.crew);
     clear_progress();
+    const struct sweep_signs signs = {is_interrupted, pulse_has_paused};
     for (int key = 0; good && key < run.work.keys; key++) {
-        if (!worker_sweep(&run.work, key, is_interrupted)) {
+        if (!worker_sweep(&run.work, key, &signs)) {
             crew_trouble(&run.crew, FINDING_LITTERED, -1, key);
         }
     }

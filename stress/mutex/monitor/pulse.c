@@ -14,7 +14,7 @@ enum {
 };
 
 static struct pulse {
-    int64_t beat_at;
+    _Atomic int64_t beat_at;
     struct pauses pauses;
 } * pulse;
 
@@ -24,12 +24,12 @@ static void beat(void)
 {
     struct pauses *pauses = &pulse->pauses;
     const struct window gap = {pulse->beat_at + BEAT_US, now_us()};
-    pulse->beat_at = gap.to;
-
     if (gap.to - gap.from >= PAUSE_MIN_US && pauses->count < PAUSES_MAX) {
         pauses->list[pauses->count] = gap;
         pauses->count++;
     }
+
+    pulse->beat_at = gap.to;   /* last, so that pulse_has_paused sees the gap or its entry */
 }
 
 static _Noreturn void live(pid_t parent)
@@ -59,6 +59,16 @@ bool pulse_start(void)
         live(parent);
     }
     return pulse_pid > 0;
+}
+
+bool pulse_has_paused(int64_t since_us)
+{
+    if (now_us() - (pulse->beat_at + BEAT_US) >= PAUSE_MIN_US) {
+        return true;   /* its process has not run since the pause */
+    }
+
+    int count = pulse->pauses.count;
+    return count > 0 && pulse->pauses.list[count - 1].to > since_us;
 }
 
 const struct pauses *pulse_stop(void)

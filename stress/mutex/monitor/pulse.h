@@ -9,6 +9,9 @@
 /* False: see errno. The process ends with its parent at the latest. */
 bool pulse_start(void);
 
+/* Has the machine stood still after that time of now_us()? Only while the process runs. */
+bool pulse_has_paused(int64_t since_us);
+
 /* Ends the process, and returns what it has seen. NULL if it was not started. */
 const struct pauses *pulse_stop(void);
 

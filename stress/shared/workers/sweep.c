@@ -49,16 +49,19 @@ bool worker_probe(const struct work *work, char *why, size_t room)
 /* Acquires the lock and releases it. It waits in short calls, so that the user can end the wait
  * between them. A paused machine uses up only one of these, even if it lets the lease expire. */
 static bool pass_through(dlock_factory *factory, const char *name, int64_t expiry_ms,
-                         bool (*is_interrupted)(void))
+                         const struct sweep_signs *signs)
 {
     const dlock_options options = {.expiry_ms = expiry_ms, .wait_ms = SWEEP_CALL_MS};
     int64_t calls_left = (SWEEP_LEASES * expiry_ms + SWEEP_MS) / SWEEP_CALL_MS;
+    int64_t began_us = now_us();
     while (!dlock_acquire(factory, lock, name, &options) || !dlock_release(lock)) {
         int code = dlock_why(lock)->code;
-        bool may_change = code == DLOCK_TIMEOUT || code == DLOCK_UNREACHABLE || code == DLOCK_LOST;
-        if (!may_change || --calls_left == 0 || is_interrupted()) {
+        bool is_lost_in_pause = code == DLOCK_LOST && signs->has_paused(began_us);
+        bool may_change = code == DLOCK_TIMEOUT || code == DLOCK_UNREACHABLE || is_lost_in_pause;
+        if (!may_change || --calls_left == 0 || signs->is_interrupted()) {
             return false;
         }
+        began_us = now_us();
     }
     return true;
 }
@@ -67,7 +70,7 @@ static bool pass_through(dlock_factory *factory, const char *name, int64_t expir
  * that does not know yet keeps alive lasts a lease. That no server answers is not the lock's, and
  * is waited for once, not again for each key. */
 static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms,
-                  bool (*is_interrupted)(void))
+                  const struct sweep_signs *signs)
 {
     static bool unreachable;
     dlock_info info;
@@ -75,9 +78,9 @@ static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms,
     if (unreachable) {
         return true;
     }
-    if (!pass_through(factory, name, expiry_ms, is_interrupted)) {
+    if (!pass_through(factory, name, expiry_ms, signs)) {
         unreachable = dlock_why(lock)->code == DLOCK_UNREACHABLE;
-        if (is_interrupted()) {
+        if (signs->is_interrupted()) {
             return true;
         }
         complain("at the end, %s: %s", name, dlock_why(lock)->text);
@@ -94,13 +97,13 @@ static bool swept(dlock_factory *factory, const char *name, int64_t expiry_ms,
     return info.waiters == 0;
 }
 
-bool worker_sweep(const struct work *work, int key, bool (*is_interrupted)(void))
+bool worker_sweep(const struct work *work, int key, const struct sweep_signs *signs)
 {
     char name[WORKER_KEY_MAX];
     dlock_factory *factory = dlock_open(work->url, NULL, NULL);
     worker_key(work, key, name);
     int64_t lease_ms = full_lease_ms(work->traits, key, work->expiry_ms);
-    bool good = factory != NULL && swept(factory, name, lease_ms, is_interrupted);
+    bool good = factory != NULL && swept(factory, name, lease_ms, signs);
     dlock_close(factory);
     return good;
 }
