@@ -450,6 +450,13 @@ TEST(old_fences_and_false_losses_are_noted)
     FINDS("", TAKES(0, A), AT(2, A, ASKED_RELEASE), AT(1100, A, SAID_LOST));
 }
 
+TEST(a_loss_through_a_stray_release_is_not_false)
+{
+    FINDS("", STORES(0, A), FREES(2, A), STORES(5, A), DELETES(8, A, 3), TRIES_TO_FREE(10, A),
+          AT(12, A, SAID_LOST));
+    FINDS("false-lost", STORES(0, A), FREES(2, A), AT(4, A, SAID_LOST));
+}
+
 TEST(a_quorum_is_excused_only_if_the_losses_free_a_majority)
 {
     FINDS_ON(3, "overlap", A_HAS_THREE, JUMPS(5, 0), TAKES(10, B));

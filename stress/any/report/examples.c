@@ -251,7 +251,7 @@ bool examples_print(const struct examples *examples)
     }
 
     if (printed) {
-        puts("\nThese are excerpts. The report files and --timelines have the whole timelines.");
+        puts("\nThese are excerpts. The report files and --timelines have longer timelines.");
     }
     return printed;
 }

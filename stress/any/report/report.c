@@ -114,7 +114,9 @@ static void print_coverage(FILE *out, const struct coverage *coverage)
         fprintf(out, "The lock stops waiting for a reply after %.2f s.\n",
                 in_seconds(coverage->timeout));
     } else if (coverage->sought_timeout) {
-        fprintf(out, "The lock showed no timeout.\n");
+        fprintf(
+            out,
+            "The lock showed no timeout. It may have one that is longer than the test waits.\n");
     }
 }
 
@@ -351,7 +353,7 @@ static void tally_run(struct report *report, const struct run *run)
     tally->totals[run->result]++;
     tally->seconds += run->seconds;
     for (int rule = 0; rule < RULES; rule++) {
-        tally->found[rule] |= run->ruling.breaches[rule].event != NULL;
+        tally->found[rule] += run->ruling.breaches[rule].event != NULL;
     }
     if (run->result == SKIPPED && *tally->why == '\0') {
         strcpy(tally->why, run->timeline.why);
@@ -382,9 +384,8 @@ static char *remarks_of(const struct tally *tally, enum result result)
     }
 
     for (int rule = 0; rule < RULES; rule++) {
-        if (tally->found[rule]) {
-            fprintf(out, "%s%s, ", judge_rules[rule].weight == WEIGHT_NOTE ? "note " : "",
-                    judge_rules[rule].name);
+        if (tally->found[rule] > 0 && judge_rules[rule].weight != WEIGHT_NOTE) {
+            fprintf(out, "%s, ", judge_rules[rule].name);
         }
     }
     if (result == SKIPPED) {
@@ -393,6 +394,13 @@ static char *remarks_of(const struct tally *tally, enum result result)
         fprintf(out, "%d %s", made, made == 1 ? "run" : "runs");
     } else {
         fprintf(out, "in %d of %d runs", tally->totals[result], made);
+    }
+
+    /* Notes are counted separately, because runs that pass have them too. */
+    for (int rule = 0; rule < RULES; rule++) {
+        if (tally->found[rule] > 0 && judge_rules[rule].weight == WEIGHT_NOTE) {
+            fprintf(out, "; note %s in %d", judge_rules[rule].name, tally->found[rule]);
+        }
     }
     return text_close(&text);
 }

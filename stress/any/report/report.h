@@ -15,7 +15,7 @@
 /* The runs of the sweep in one situation. */
 struct tally {
     int totals[RESULTS];
-    bool found[RULES];
+    int found[RULES];   /* the number of runs */
     double seconds;
     char why[2 * TEXT_MAX];   /* of the first run that was skipped */
 };

@@ -322,7 +322,7 @@ bool strikes_load(struct story *story, const char *name)
 
     if (strcmp(name, TIMEOUT_RUN) == 0) {
         add(script, "A's next reply will be delayed; A starts to acquire; the fault hits A");
-        add(script, OBSERVATION_BEGINS "; A may time out within 5.5 seconds");
+        add(script, OBSERVATION_BEGINS "; A may time out within " TIMEOUT_SOUGHT);
     } else if (strcmp(name, RENEWAL_RUN) == 0) {
         add(script, "A acquires; A may renew; A releases");
     } else if (strcmp(rest, "observe") == 0) {

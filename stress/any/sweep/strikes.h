@@ -45,6 +45,7 @@ extern const struct fault faults[];
 /* The run that shows how long the lock waits for a reply. */
 #define TIMEOUT_RUN "sweep-free/timeout"
 #define TIMEOUT_FAULT "delay-reply"
+#define TIMEOUT_SOUGHT "5.5 seconds"
 
 /* The run that shows whether the lock renews by itself, and how the meanwhiles begin that are only
  * for such a lock. */

@@ -43,10 +43,11 @@ public class Worker {
                 }
                 default -> lock.isHeldByCurrentThread() ? "yes" : "no";
             };
-        } catch (IllegalMonitorStateException notHeld) {
+        } catch (IllegalMonitorStateException notHeld) { // Other libraries have other exceptions.
             return "lost";
         } catch (RuntimeException error) {
-            return "error " + error.toString().replace('\n', ' ');
+            String cause = error.getCause() == null ? "" : "; caused by " + error.getCause();
+            return ("error " + error + cause).replace('\n', ' ');
         }
     }
 }

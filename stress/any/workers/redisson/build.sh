@@ -35,6 +35,11 @@ done
 printf 'acquire trial 60000\nheld trial\nrelease trial\n' | REDIS_URL=redis://127.0.0.1:$port \
     java -XX:ArchiveClassesAtExit=worker.jsa @java.args >trial.log 2>&1 ||
     { cat trial.log >&2 && exit 1; }
+if ! grep -q '^acquired' trial.log; then
+    echo 'build.sh: the worker did not acquire a free lock. It wrote:' >&2
+    grep -v '\[cds' trial.log >&2
+    exit 1
+fi
 
 cat >worker <<END
 #!/bin/sh
