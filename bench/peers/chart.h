@@ -34,7 +34,7 @@ inline std::vector<point> points_of(const results &found, const contestant &who,
 {
     std::vector<point> points;
     for (size_t i = 1; i < found.scenarios.size(); i++) {
-        if (found.scenarios[i].hold_ms == 0) {
+        if (found.scenarios[i].hold_ms == 0 && !who.of[i].is_left_out()) {
             points.push_back({found.scenarios[i].processes, shown.of(who.of[i])});
         }
     }
@@ -97,17 +97,19 @@ inline void set_styles_and_legend(FILE *gnuplot, const comparison &at)
           "wait that had not ended when the measurement did.' at screen 0.5,0.025 center\n",
           gnuplot);
     int line = 2;
-    for (const char *colour : {"#e69f00", "#0072b2", "#009e73", "#cc79a7", "#d55e00", "#56b4e9"}) {
+    for (const char *colour : {"#e69f00", "#0072b2", "#009e73", "#cc79a7", "#d55e00", "#56b4e9",
+                               "#808080", "#882255", "#332288"}) {
         fprintf(gnuplot, "set style line %d linewidth 1.5 linecolor '%s' pointtype %d\n", line,
                 colour, line + 2);
         line++;
     }
-    double left = 0.06;
+
+    const size_t in_a_row = 5;
     for (size_t i = 0; i < at.contestants.size(); i++) {
-        const std::string &name = at.contestants[i].name;
-        fprintf(gnuplot, "set label \"%s\" at screen %g,0.075 point linestyle %zu offset 1,-0.2\n",
-                name.c_str(), left, i + 1);
-        left += 0.05 + 0.007 * static_cast<double>(name.size());
+        size_t row = i / in_a_row;
+        fprintf(gnuplot, "set label \"%s\" at screen %g,%g point linestyle %zu offset 1,-0.2\n",
+                at.contestants[i].name.c_str(), 0.1 + 0.18 * static_cast<double>(i % in_a_row),
+                0.105 - 0.035 * static_cast<double>(row), i + 1);
     }
 }
 
@@ -126,13 +128,17 @@ inline void plot_row(FILE *gnuplot, const results &found, const comparison &at)
 inline void plot_panels(FILE *gnuplot, const results &found)
 {
     set_styles_and_legend(gnuplot, found.loopback);
-    fputs("set multiplot layout 2,4 margins 0.085,0.97,0.19,0.9 spacing 0.065,0.07\n", gnuplot);
+    fputs("set multiplot layout 2,4 margins 0.085,0.97,0.22,0.9 spacing 0.065,0.07\n", gnuplot);
     plot_row(gnuplot, found, found.loopback);
     plot_row(gnuplot, found, found.delayed);
     fputs("unset multiplot\n", gnuplot);
 }
 
 constexpr size_t BARS_PROCESSES = 8;
+
+/* The README has room for six: dlock, its fastest rival, and the best known ones. */
+constexpr const char *BARS_LIBRARIES[] = {"dlock",    "redis-plus-plus", "redsync",
+                                          "redis-py", "redisson-fair",   "redisson"};
 
 inline double bar_length(const results &found, const contestant &who, const column &shown)
 {
@@ -149,9 +155,13 @@ inline void plot_bars(FILE *gnuplot, const results &found)
 {
     const comparison &at = found.delayed;
     fputs("$bars << END\n", gnuplot);
-    for (const contestant &who : at.contestants) {
-        fprintf(gnuplot, "%s %.0f %.0f\n", who.name.c_str(), bar_length(found, who, HANDOFFS),
-                bar_length(found, who, ACQUIRED));
+    size_t bars = 0;
+    for (const char *name : BARS_LIBRARIES) {
+        if (const contestant *who = named(at, name)) {
+            fprintf(gnuplot, "%s %.0f %.0f\n", name, bar_length(found, *who, HANDOFFS),
+                    bar_length(found, *who, ACQUIRED));
+            bars++;
+        }
     }
 
     fprintf(gnuplot,
@@ -159,7 +169,7 @@ inline void plot_bars(FILE *gnuplot, const results &found)
             "set key at screen 0.5,0.05 center horizontal Left reverse samplen 1 width -4\n"
             "set border 0\nunset xtics\nset ytics scale 0\nset xrange [0:*]\nset bmargin 2\n"
             "set rmargin 12\nset yrange [%zu - 0.5:-0.5]\nset style fill solid noborder\n",
-            BARS_PROCESSES, at.round_trip_ms, at.contestants.size());
+            BARS_PROCESSES, at.round_trip_ms, bars);
     fputs("plot $bars using ($2 / 2):0:($2 / 2):(0.35):ytic(1) with boxxyerror "
           "linecolor '#0072b2' title 'by another process (hand-offs)', "
           "'' using (($2 + $3) / 2):0:(($3 - $2) / 2):(0.35) with boxxyerror "
@@ -173,7 +183,7 @@ struct chart {
     void (*plot)(FILE *gnuplot, const results &found);
 };
 
-constexpr chart ALL_PANELS = {"1000,620", plot_panels};
+constexpr chart ALL_PANELS = {"1000,650", plot_panels};
 constexpr chart BARS = {"680,290", plot_bars};
 
 inline bool draw(const chart &wanted, const std::string &path, const results &found)

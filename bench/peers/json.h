@@ -46,6 +46,9 @@ inline void json_comparison(FILE *out, const char *prefix, const results &found,
     const char *separator = "\n";
     for (size_t i = 0; i < found.scenarios.size(); i++) {
         for (const contestant &each : at.contestants) {
+            if (each.of[i].is_left_out()) {
+                continue;
+            }
             fputs(separator, out);
             json_row(out, each, found.scenarios[i], each.of[i]);
             separator = ",\n";

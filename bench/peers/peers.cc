@@ -35,6 +35,7 @@ namespace {
 
 enum {
     PROCESSES_MOST = 32,
+    JVMS_MOST = 8,      /* more would only measure how JVMs compete for the processors */
     ROUNDS = 3,         /* few, so that a batch outlasts a queue of 32 holds of 20 ms */
     DELAY_US = 850,     /* loopback and the proxy's own work add the rest of 1 ms */
     HANG_SECONDS = 60   /* who has not answered by then never will */
@@ -43,7 +44,7 @@ enum {
 const char USAGE[] =
     "usage: peers [--seconds N] [--json FILE] [--svg FILE] [--bars FILE]\n"
     "What does a lock cost on this machine, with dlock and with other libraries?\n"
-    "  --seconds N  measure for about so long (20 or more, default 300)\n"
+    "  --seconds N  measure for about so long (20 or more, default 450)\n"
     "  --json FILE  keep the figures for programs\n"
     "  --svg FILE   draw a chart for both round trips\n"
     "  --bars FILE  draw only the acquisitions and hand-offs of 8 processes at 1 ms\n"
@@ -65,7 +66,10 @@ struct turn {
 /* The processes of one program. */
 class team {
 public:
-    explicit team(const std::vector<std::string> &words) : words_(words) {}
+    explicit team(const std::vector<std::string> &words, size_t size = PROCESSES_MOST)
+        : words_(words), size_(size)
+    {
+    }
     ~team()
     {
         for (const worker &each : workers_) {
@@ -78,7 +82,7 @@ public:
 
     bool start()
     {
-        while (workers_.size() < PROCESSES_MOST) {
+        while (workers_.size() < size_) {
             int in[2];
             int out[2];
             if (bench::interrupted != 0 || pipe2(in, O_CLOEXEC) != 0 ||
@@ -133,6 +137,7 @@ public:
         return good;
     }
 
+    size_t size() const { return size_; }
     double processor_seconds() const { return processes_.processor_seconds(); }
 
 private:
@@ -188,6 +193,7 @@ private:
     }
 
     std::vector<std::string> words_;
+    size_t size_;
     std::vector<worker> workers_;
     bench::children processes_;
 };
@@ -367,9 +373,9 @@ bool measure(measuring *with, const library &whose, const peers::scenario &in, d
 /* Everybody connects. Who cannot take part is left out, and it is said why. False: dlock is. */
 bool warm_up(const measuring &with, std::vector<library> *libraries, peers::comparison *found)
 {
-    const peers::scenario all = {PROCESSES_MOST, 0};
     std::vector<library> ready;
     for (const library &each : *libraries) {
+        const peers::scenario all = {each.program->size(), 0};
         batch now = batch();
         std::string said;
         bool good = run_batch(with, each, all, 0.01, &now, &said);
@@ -396,6 +402,9 @@ bool run_rounds(measuring *with, const std::vector<library> &libraries, double b
         for (size_t i = 0; i < std::size(SCENARIOS); i++) {
             for (size_t turn = 0; turn < libraries.size(); turn++) {
                 size_t which = (round + turn) % libraries.size();
+                if (SCENARIOS[i].processes > libraries[which].program->size()) {
+                    continue;
+                }
                 with->progress->show((found->name + ", " + libraries[which].name + ", " +
                                       std::to_string(SCENARIOS[i].processes))
                                          .c_str());
@@ -416,29 +425,36 @@ public:
         : own_({"build/release/bench/peers/ours", port}),
           node_({"node", "bench/peers/worker.js", port}),
           python_({"/usr/bin/python3", "bench/peers/worker.py", port}),
-          redis_plus_plus_({"build/release/bench/peers/redis_plus_plus", port})
+          redis_plus_plus_({"build/release/bench/peers/redis_plus_plus", port}),
+          go_({"build/bench/redsync/worker", port}),
+          java_({"sh", "bench/peers/java.sh", port}, JVMS_MOST)
     {
     }
 
     bool start()
     {
-        return own_.start() && node_.start() && python_.start() && redis_plus_plus_.start();
+        return own_.start() && node_.start() && python_.start() && redis_plus_plus_.start() &&
+               go_.start() && java_.start();
     }
 
+    /* Redisson's release script SETs a marker, and the client then sends a DEL for it. That SET is
+     * counted in place of the DEL, which the scripts call too. */
     std::vector<library> libraries()
     {
         return {
             {"dlock", &own_, ""},           {"redis-semaphore", &node_, "set"},
             {"redlock", &node_, ""},        {"redlock-universal", &node_, "set"},
             {"redis-py", &python_, "set"},  {"redis-plus-plus", &redis_plus_plus_, "set"},
-            {"dlock-python", &python_, ""},
+            {"dlock-python", &python_, ""}, {"redsync", &go_, "set"},
+            {"redisson", &java_, "set"},    {"redisson-fair", &java_, "set"},
         };
     }
 
     double processor_seconds() const
     {
         return own_.processor_seconds() + node_.processor_seconds() + python_.processor_seconds() +
-               redis_plus_plus_.processor_seconds();
+               redis_plus_plus_.processor_seconds() + go_.processor_seconds() +
+               java_.processor_seconds();
     }
 
 private:
@@ -446,6 +462,8 @@ private:
     team node_;
     team python_;
     team redis_plus_plus_;
+    team go_;
+    team java_;
 };
 
 /* Measures and prints what the route and the server cost while no process uses the lock. */
@@ -471,6 +489,13 @@ double batch_seconds_for(double seconds, size_t libraries)
     return seconds / 2 / overhead / ROUNDS / static_cast<double>(libraries) / scenarios;
 }
 
+bool have_same_libraries(const peers::comparison &one, const peers::comparison &other)
+{
+    return std::equal(one.contestants.begin(), one.contestants.end(), other.contestants.begin(),
+                      other.contestants.end(),
+                      [](const auto &left, const auto &right) { return left.name == right.name; });
+}
+
 /* The whole comparison, with processes that connect to this port. False: `failure` says why. */
 bool compare(measuring *with, int port, double seconds, peers::results *all,
              peers::comparison *found)
@@ -494,7 +519,7 @@ bool compare(measuring *with, int port, double seconds, peers::results *all,
         failure = "there is no comparison without dlock";
         return false;
     }
-    if (peers::names_of(*found) != peers::names_of(all->loopback)) {
+    if (!have_same_libraries(*found, all->loopback)) {
         failure = "a library works on only one of the two routes";
         return false;
     }
@@ -514,7 +539,7 @@ bool compare(measuring *with, int port, double seconds, peers::results *all,
 /* -------------------------------------------------------------------------------- the program */
 
 struct wishes {
-    double seconds = 300;
+    double seconds = 450;
     std::string json;
     std::string svg;
     std::string bars;

@@ -71,7 +71,7 @@ public:
     double processor_seconds() const { return process_.processor_seconds(); }
 
 private:
-    enum { CONNECTIONS = 256 };
+    enum { CONNECTIONS = 512 };   /* one client of Redisson opens 25 */
 
     /* Delayed bytes that were taken out of the relay. They are lost if their connection ends. */
     struct packet {

@@ -8,6 +8,9 @@ namespace peers {
 
 enum { SUMMARY_PROCESSES = 8 };
 
+/* dlock is to acquire at least this many times as often as the other lock that has a queue. */
+constexpr double LEAD_OVER_FAIR_LOCK = 2;
+
 const char LEGEND[] =
     "\nThe best figure of a column is bold. \">=\" marks a time that the end of a batch cut off.\n"
     "  acquired  all acquisitions, including those by the previous holder\n"
@@ -18,7 +21,9 @@ const char LEGEND[] =
     "  commands  commands per acquisition, including those of waiters\n"
     "  served    the acquisitions of one process\n"
     "  PING      the round trip while the processes are running\n"
-    "  proxy     the share of one processor that the proxy used\n";
+    "  proxy     the share of one processor that the proxy used\n"
+    "JVMs that share few processors slow each other, so compare Redisson with 2 processes too.\n"
+    "It is left out of the scenarios with 32.\n";
 
 /* One column of a table: its title, and then a cell for each library. */
 using cells = std::vector<std::string>;
@@ -38,11 +43,13 @@ inline std::string title_of(const scenario &each)
            " ms";
 }
 
-inline cells names_of(const comparison &at)
+inline cells names_of(const comparison &at, size_t scenario)
 {
     cells names = {"library"};
     for (const contestant &each : at.contestants) {
-        names.push_back(each.name);
+        if (!each.of[scenario].is_left_out()) {
+            names.push_back(each.name);
+        }
     }
     return names;
 }
@@ -52,8 +59,10 @@ inline cells cells_of(const comparison &at, size_t scenario, const column &shown
     std::vector<figure> figures;
     std::vector<double> values;
     for (const contestant &each : at.contestants) {
-        figures.push_back(shown.of(each.of[scenario]));
-        values.push_back(figures.back().value);
+        if (!each.of[scenario].is_left_out()) {
+            figures.push_back(shown.of(each.of[scenario]));
+            values.push_back(figures.back().value);
+        }
     }
     const std::string best = digits(bench::quantile(values, shown.better == column::MORE ? 1 : 0));
     cells texts = {shown.title};
@@ -97,7 +106,7 @@ inline void print_details(const results &found, const comparison &at,
     for (size_t i = 0; i < found.scenarios.size(); i++) {
         std::vector<column> columns = i == 0 ? alone : contended;
         columns.insert(columns.end(), route.begin(), route.end());
-        std::vector<cells> table = {names_of(at)};
+        std::vector<cells> table = {names_of(at, i)};
         for (const column &each : columns) {
             table.push_back(cells_of(at, i, each));
         }
@@ -108,7 +117,7 @@ inline void print_details(const results &found, const comparison &at,
 /* Both round trips side by side, for docs/performance.md. */
 inline void print_summary(const results &found, size_t scenario, const std::vector<column> &columns)
 {
-    std::vector<cells> table = {names_of(found.loopback)};
+    std::vector<cells> table = {names_of(found.loopback, scenario)};
     for (const comparison *at : {&found.loopback, &found.delayed}) {
         for (const column &each : columns) {
             table.push_back(cells_of(*at, scenario, each));
@@ -116,6 +125,19 @@ inline void print_summary(const results &found, size_t scenario, const std::vect
         }
     }
     print_table("Summary, " + title_of(found.scenarios[scenario]), table);
+}
+
+inline void print_target(const results &found, size_t scenario)
+{
+    const contestant *fair = named(found.delayed, "redisson-fair");
+    if (fair == nullptr) {
+        return;
+    }
+
+    double lead = ACQUIRED.of(found.delayed.contestants[0].of[scenario]).value /
+                  ACQUIRED.of(fair->of[scenario]).value;
+    printf("\ntarget     at 1 ms, dlock acquires %.2f times as often as %s: >= %.2f %s\n", lead,
+           fair->name.c_str(), LEAD_OVER_FAIR_LOCK, lead >= LEAD_OVER_FAIR_LOCK ? "met" : "MISSED");
 }
 
 inline void print(const results &found)
@@ -126,8 +148,12 @@ inline void print(const results &found)
     print_details(found, found.delayed, {PING, PROXY});
     print_summary(found, 0, {PAIR, SERVER});
     for (size_t i = 1; i < found.scenarios.size(); i++) {
-        if (found.scenarios[i].processes == SUMMARY_PROCESSES) {
-            print_summary(found, i, {ACQUIRED, HANDOFFS, WAIT_99, LONGEST_WAIT, SERVER});
+        if (found.scenarios[i].processes != SUMMARY_PROCESSES) {
+            continue;
+        }
+        print_summary(found, i, {ACQUIRED, HANDOFFS, WAIT_99, LONGEST_WAIT, SERVER, COMMANDS});
+        if (found.scenarios[i].hold_ms == 0) {
+            print_target(found, i);
         }
     }
 }

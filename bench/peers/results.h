@@ -33,6 +33,8 @@ struct measured {
     size_t gaps_cut_off = 0;            /* by the end of a batch                             */
     size_t medians_cut_off = 0;         /* the rounds in which most gaps were cut off        */
     double commands = 0;                /* per acquisition, including those of waiters       */
+
+    bool is_left_out() const { return acquisitions.empty(); }
 };
 
 struct contestant {
@@ -47,6 +49,17 @@ struct comparison {
     double round_trip_ms = 0;              /* the median PING while the processes are idle */
     std::vector<contestant> contestants;   /* the first one is dlock                       */
 };
+
+/* NULL: that library does not take part. */
+inline const contestant *named(const comparison &at, const std::string &name)
+{
+    for (const contestant &each : at.contestants) {
+        if (each.name == name) {
+            return &each;
+        }
+    }
+    return nullptr;
+}
 
 struct results {
     std::string server;
