@@ -5,6 +5,11 @@ WHAT IT IS
     Valkey server. Only its holder can release it, and it expires if the holder crashes. Waiters are
     served in order, and each exclusive acquire gets a fence, a number that grows.
 
+    This file is generated from src/, so make changes there. To see how it works, search for:
+        src/factory/factory.h     the lock factory, which has the connections and timers
+        src/machine/acquire.h     the retry loop, which asks for a lock and waits
+        src/scripts/release.lua   the release script, which checks the owner
+
 USE IT
     Define DLOCK_IMPLEMENTATION before the include, in one C or C++ file of your program:
 

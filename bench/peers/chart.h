@@ -165,7 +165,7 @@ inline void plot_bars(FILE *gnuplot, const results &found)
     }
 
     fprintf(gnuplot,
-            "END\nset title 'Fairness: acquisitions a second, %zu processes, round trip %.2f ms'\n"
+            "END\nset title 'Acquisitions a second, %zu processes, round trip %.2f ms'\n"
             "set key at screen 0.5,0.05 center horizontal Left reverse samplen 1 width -4\n"
             "set border 0\nunset xtics\nset ytics scale 0\nset xrange [0:*]\nset bmargin 2\n"
             "set rmargin 12\nset yrange [%zu - 0.5:-0.5]\nset style fill solid noborder\n",

@@ -52,7 +52,11 @@ for page in $pages; do
 
     case $page in
     docs/contributing/*) ;;
-    README.md | docs/*)
+    README.md)
+        same_set 'README.md and the top of the header name the same parts of src/' \
+            "$(links README.md | grep '^src\>')" "$(grep -o 'src/[a-z./]\+' src/manual.h)"
+        ;;
+    docs/*)
         none "$page sends no user into src/" "$(links "$page" | grep -E '^(\.\./)?src\>')"
         ;;
     esac
@@ -128,15 +132,20 @@ claims 'cost without contention' \
 claims 'baseline' "| $(alone baseline 2) us for \`SET NX PX\`"
 
 libraries() { table 'at a round trip of 1 ms:'; }
-ours() { libraries | cell 'dlock|' "$1" | rounded; }
-rival() { libraries | grep -v '^dlock' | sort -t '|' -k 2rn | sed 1q | cell '' "$1" | rounded; }
-claims 'acquisitions' "1 ms | $(ours 2) a second | $(rival 2) a second for the best"
-claims 'waits' "| $(ours 4) ms | $(rival 4) ms for that library"
+rate() { libraries | cell "$1|" 2 | rounded; }
+p99() { libraries | cell "$1|" 4 | rounded; }
+fastest=$(libraries | grep -v '^dlock' | sort -t '|' -k 2rn | sed 's/|.*//; q')
+claims 'rates' "1 ms | $(rate dlock) a second | $(rate "$fastest") with $fastest, the fastest"
+claims 'other rates' "$(rate redsync) with redsync; $(rate redisson-fair) with Redisson's fair lock"
+claims 'rate of two JVMs' "two JVMs reach $(libraries | cell 'redisson-fair|' 8)."
+claims 'waits' "| $(p99 dlock) ms | $(p99 "$fastest"), $(p99 redsync) and $(p99 redisson-fair) ms |"
 
 # The table rounds a small figure to a tenth, so only the larger ones must equal the picture's.
 bars() { grep -o '[0-9]* of [0-9]*<' docs/hand-offs.svg | tr -d '<' | sort -rn | head -n 4; }
+drawn() { grep -o '>[a-z-]\+<' docs/hand-offs.svg | tr '><' '^|'; }
 same_set "the README's picture has the highest measured hand-offs" "$(bars)" \
-    "$(libraries | awk -F '|' '{ print $3 " of " $2 }' | sort -rn | head -n 4)"
+    "$(libraries | grep "$(drawn)" | awk -F '|' '{ print $3 " of " $2 }' | sort -rn | head -n 4)"
+check 'that picture has the fastest rival' grep -q ">$fastest<" docs/hand-offs.svg
 
 server_ratio() { table '^## What the server pays' | cell "$1" 4; }
 claims 'server time for one caller' "needs $(server_ratio 'one caller') times the processor"
