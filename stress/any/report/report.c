@@ -114,9 +114,7 @@ static void print_coverage(FILE *out, const struct coverage *coverage)
         fprintf(out, "The lock stops waiting for a reply after %.2f s.\n",
                 in_seconds(coverage->timeout));
     } else if (coverage->sought_timeout) {
-        fprintf(
-            out,
-            "The lock showed no timeout. It may have one that is longer than the test waits.\n");
+        fputs("The lock showed no timeout within " TIMEOUT_SOUGHT ".\n", out);
     }
 }
 
