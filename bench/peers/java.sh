@@ -6,7 +6,9 @@
 
 classes=build/bench/redisson
 if [ ! -f $classes/Worker.class ]; then
-    echo 'failed its worker is not built: it needs Java 17 and Maven'
+    while read -r _; do
+        echo 'failed its worker is not built: it needs Java 17 and Maven'
+    done
     exit 1
 fi
 
