@@ -1,6 +1,5 @@
 #!/bin/sh
-# Runs Worker.java. On two cores, the optimizing compilers of eight JVMs would still be at work
-# during the measurement, so they are turned off. BENCH_JVM_FLAGS replaces these flags.
+# Runs Worker.java, with the JVM_FLAGS of bench/bench.mk.
 #
 #     java.sh PORT
 
@@ -13,5 +12,4 @@ if [ ! -f $classes/Worker.class ]; then
 fi
 
 # shellcheck disable=SC2086 # flags are words
-exec java ${BENCH_JVM_FLAGS--XX:TieredStopAtLevel=1 -XX:+UseSerialGC} \
-    -cp "$classes:$(cat build/workers/redisson/classpath)" Worker "$@"
+exec java ${JVM_FLAGS:-} -cp "$classes:$(cat build/workers/redisson/classpath)" Worker "$@"
