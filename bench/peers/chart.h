@@ -98,17 +98,17 @@ inline void set_styles_and_legend(FILE *gnuplot, const comparison &at)
           gnuplot);
     int line = 2;
     for (const char *colour : {"#e69f00", "#0072b2", "#009e73", "#cc79a7", "#d55e00", "#56b4e9",
-                               "#808080", "#882255", "#332288"}) {
+                               "#808080", "#882255", "#332288", "#999933"}) {
         fprintf(gnuplot, "set style line %d linewidth 1.5 linecolor '%s' pointtype %d\n", line,
                 colour, line + 2);
         line++;
     }
 
-    const size_t in_a_row = 5;
+    const size_t in_a_row = 6;
     for (size_t i = 0; i < at.contestants.size(); i++) {
         size_t row = i / in_a_row;
         fprintf(gnuplot, "set label \"%s\" at screen %g,%g point linestyle %zu offset 1,-0.2\n",
-                at.contestants[i].name.c_str(), 0.1 + 0.18 * static_cast<double>(i % in_a_row),
+                at.contestants[i].name.c_str(), 0.07 + 0.155 * static_cast<double>(i % in_a_row),
                 0.105 - 0.035 * static_cast<double>(row), i + 1);
     }
 }

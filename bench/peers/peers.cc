@@ -4,6 +4,7 @@
  * again at once. Each library waits as it does by itself, but for as long as it takes. They take
  * turns in short batches, so that a machine whose speed drifts slows all alike. The whole
  * comparison runs twice: on loopback, and through a proxy that makes the round trip 1 ms.
+ * redsync also runs with a short pause between its attempts, to show what polling can reach.
  *
  * A gap begins when a client releases the lock and ends when another one has acquired it. If it was
  * taken back meanwhile by who released it, the gap goes on: others wanted it, and did not get it.
@@ -44,7 +45,7 @@ enum {
 const char USAGE[] =
     "usage: peers [--seconds N] [--json FILE] [--svg FILE] [--bars FILE]\n"
     "What does a lock cost on this machine, with dlock and with other libraries?\n"
-    "  --seconds N  measure for about so long (20 or more, default 450)\n"
+    "  --seconds N  measure for about so long (20 or more, default 500)\n"
     "  --json FILE  keep the figures for programs\n"
     "  --svg FILE   draw a chart for both round trips\n"
     "  --bars FILE  draw only the acquisitions and hand-offs of 8 processes at 1 ms\n"
@@ -438,15 +439,22 @@ public:
     }
 
     /* Redisson's release script SETs a marker, and the client then sends a DEL for it. That SET is
-     * counted in place of the DEL, which the scripts call too. */
+     * counted in place of the DEL, which the scripts call too.
+     * The JVMs come last: if they keep compiling after a batch, they slow dlock, not a rival. */
     std::vector<library> libraries()
     {
         return {
-            {"dlock", &own_, ""},           {"redis-semaphore", &node_, "set"},
-            {"redlock", &node_, ""},        {"redlock-universal", &node_, "set"},
-            {"redis-py", &python_, "set"},  {"redis-plus-plus", &redis_plus_plus_, "set"},
-            {"dlock-python", &python_, ""}, {"redsync", &go_, "set"},
-            {"redisson", &java_, "set"},    {"redisson-fair", &java_, "set"},
+            {"dlock", &own_, ""},
+            {"redis-semaphore", &node_, "set"},
+            {"redlock", &node_, ""},
+            {"redlock-universal", &node_, "set"},
+            {"redis-py", &python_, "set"},
+            {"redis-plus-plus", &redis_plus_plus_, "set"},
+            {"dlock-python", &python_, ""},
+            {"redsync", &go_, "set"},
+            {"redsync-tuned", &go_, "set"},
+            {"redisson", &java_, "set"},
+            {"redisson-fair", &java_, "set"},
         };
     }
 
@@ -539,7 +547,7 @@ bool compare(measuring *with, int port, double seconds, peers::results *all,
 /* -------------------------------------------------------------------------------- the program */
 
 struct wishes {
-    double seconds = 450;
+    double seconds = 500;
     std::string json;
     std::string svg;
     std::string bars;

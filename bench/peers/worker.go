@@ -19,6 +19,9 @@ import (
 
 const lease = 30 * time.Second
 
+// A user with a busy key would shorten the default pause of 50 to 250 ms.
+const tunedPause = time.Millisecond
+
 func main() {
 	client := redis.NewClient(&redis.Options{Addr: "127.0.0.1:" + os.Args[1]})
 	locks := redsync.New(goredis.NewPool(client))
@@ -29,12 +32,20 @@ func main() {
 		_, err := fmt.Sscan(orders.Text(), &name, &holdMs, &until)
 		check(err)
 
-		// By default, redsync gives up after 32 attempts.
-		mutex := locks.NewMutex(name, redsync.WithExpiry(lease), redsync.WithTries(math.MaxInt))
+		mutex := locks.NewMutex(name, options(name)...)
 		turns := takeTurns(mutex, time.Duration(holdMs)*time.Millisecond, until)
 		fmt.Printf("%sdone %s, go-redis %s, %s\n", turns, version(), redis.Version(),
 			runtime.Version())
 	}
+}
+
+func options(library string) []redsync.Option {
+	// By default, redsync gives up after 32 attempts.
+	chosen := []redsync.Option{redsync.WithExpiry(lease), redsync.WithTries(math.MaxInt)}
+	if library == "redsync-tuned" {
+		chosen = append(chosen, redsync.WithRetryDelay(tunedPause))
+	}
+	return chosen
 }
 
 func takeTurns(mutex *redsync.Mutex, hold time.Duration, until int64) string {
