@@ -62,6 +62,7 @@ def use_several_keys():
     with locks.acquire_all(["to", "from"], wait=60, lease=60, label="transfer") as both:
         assert isinstance(both, dlock.LockGroup) and both.held and len(both) == 2
         assert all(lock.fence > 0 for lock in both)
+        assert {lock.key for lock in both} == {"from", "to"}
         raises(dlock.Busy, locks.acquire_all, ["from", "other"])
     locks.acquire_all(["from", "other"]).release()
     raises(ValueError, locks.acquire_all, ["from", "from"])
