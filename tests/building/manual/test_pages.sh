@@ -137,7 +137,7 @@ p99() { libraries | cell "$1|" 4 | rounded; }
 fastest=$(libraries | grep -v '^dlock' | sort -t '|' -k 2rn | sed 's/|.*//; q')
 claims 'rates' "1 ms | $(rate dlock) a second | $(rate "$fastest") with $fastest, the fastest"
 claims 'other rates' "$(rate redsync) with redsync; $(rate redisson-fair) with Redisson's fair lock"
-claims 'rate of tuned polling' "redsync reaches $(rate redsync-tuned)."
+claims 'tuned polling' "reaches $(rate redsync-tuned) a second and $(p99 redsync-tuned) ms."
 claims 'rate of two JVMs' "two JVMs reach $(libraries | cell 'redisson-fair|' 8)."
 claims 'waits' "| $(p99 dlock) ms | $(p99 "$fastest"), $(p99 redsync) and $(p99 redisson-fair) ms |"
 
