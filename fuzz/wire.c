@@ -138,6 +138,11 @@ static bool has_flags(const struct mode *mode, const struct fuzz_reply *reply,
         return mode->kind == DLOCKI_COMMAND_EXTEND && reply->type == '*' && reply->count == 2 &&
                n[0] == 5 && verdict->attempt == n[1] && n[1] >= 0 && n[1] <= DLOCKI_LUA_ATTEMPT_MAX;
     }
+    if (verdict->fence != 0) {
+        return mode->kind == DLOCKI_COMMAND_RELEASE && mode->fenced && reply->type == '*' &&
+               reply->count == 3 && n[0] == 6 && verdict->flags == 0 &&
+               verdict->fence == (uint64_t)n[1] && verdict->now_us == n[2] && n[1] <= n[2];
+    }
     if (verdict->score == 0) {
         return reply->type == ':' && verdict->flags == n[0];
     }

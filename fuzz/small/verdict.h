@@ -33,6 +33,10 @@ static const struct verdict_shape {
      {{4, 4}, {1, PLAIN_EXACT - 1}, {-DLOCKI_MARK_MS, PLAIN_EXACT - 1}, {INT64_MIN, INT64_MAX}}},
     {DLOCKI_COMMAND_RELEASE, DLOCKI_VERDICT_FLAGS, {0, 0}, {{0, 3}}},
     {DLOCKI_COMMAND_RELEASE, DLOCKI_VERDICT_FLAGS, {0, 0}, {{5, 7}}},
+    {DLOCKI_COMMAND_RELEASE,
+     DLOCKI_VERDICT_FLAGS,
+     {3, 3},
+     {{6, 6}, {1, PLAIN_EXACT - 1}, {1, PLAIN_EXACT - 1}}},
     {DLOCKI_COMMAND_STEP_OUT, DLOCKI_VERDICT_FLAGS, {0, 0}, {{0, 3}}},
     {DLOCKI_COMMAND_BREAK, DLOCKI_VERDICT_FLAGS, {0, 0}, {{9, 11}}},
     {DLOCKI_COMMAND_BREAK, DLOCKI_VERDICT_REFUSED, {0, 0}, {{16, 16}}},
@@ -57,6 +61,9 @@ static inline void verdict_expect(const struct verdict_shape *shape, dlocki_repl
     reply->lengths[4] = (size_t)values[4];
     if (kind == DLOCKI_VERDICT_HELD && values[4] == 0 && values[5] >= 4) {
         kind = DLOCKI_VERDICT_GARBAGE;   /* a restored ticket has a place */
+    }
+    if (shape->command == DLOCKI_COMMAND_RELEASE && values[1] > values[2]) {
+        kind = DLOCKI_VERDICT_GARBAGE;   /* a later grant is not in the future */
     }
 
     const dlocki_verdict got = dlocki_judge(shape->command, true, 1, reply);

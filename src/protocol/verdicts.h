@@ -161,8 +161,22 @@ static void dlocki_judge_extended(const dlocki_reply *reply, dlocki_verdict *ver
     }
 }
 
+/* A repeated release has found no lock, but a newer fence. */
+static void dlocki_judge_later_grant(const dlocki_reply *reply, dlocki_verdict *verdict)
+{
+    const int64_t *v = reply->values;
+    bool has_shape = reply->count == 3 && reply->texts == 0 && v[0] == DLOCKI_LUA_LATER_GRANT;
+
+    if (has_shape && 0 < v[1] && v[1] <= v[2] && v[2] < DLOCKI_NUMBER_MAX) {
+        verdict->kind = DLOCKI_VERDICT_FLAGS;
+        verdict->fence = (uint64_t)v[1];
+        verdict->now_us = v[2];
+    }
+}
+
 /* The reply to an extend, a release, a step-out or a break. */
-static void dlocki_judge_change(int kind, const dlocki_reply *reply, dlocki_verdict *verdict)
+static void dlocki_judge_change(int kind, bool fenced, const dlocki_reply *reply,
+                                dlocki_verdict *verdict)
 {
     if (kind == DLOCKI_COMMAND_BREAK && reply->type == REDIS_REPLY_INTEGER &&
         reply->values[0] == DLOCKI_LUA_NOT_A_LOCK) {
@@ -178,6 +192,8 @@ static void dlocki_judge_change(int kind, const dlocki_reply *reply, dlocki_verd
         verdict->flags = (int32_t)reply->values[0];
     } else if (kind == DLOCKI_COMMAND_EXTEND && reply->type == REDIS_REPLY_ARRAY) {
         dlocki_judge_extended(reply, verdict);
+    } else if (kind == DLOCKI_COMMAND_RELEASE && fenced && reply->type == REDIS_REPLY_ARRAY) {
+        dlocki_judge_later_grant(reply, verdict);
     }
 }
 
@@ -283,7 +299,7 @@ static dlocki_verdict dlocki_judge(int kind, bool fenced, int64_t expiry_ms,
         dlocki_judge_inspect(reply, &verdict);
         break;
     default:
-        dlocki_judge_change(kind, reply, &verdict);
+        dlocki_judge_change(kind, fenced, reply, &verdict);
         break;
     }
     return verdict;

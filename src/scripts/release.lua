@@ -1,5 +1,7 @@
 -- Gives up the caller's lock and ticket. KEYS: lock, queue, fence; label if it has one.
 -- Replies with a sum of WAS_HELD, TICKET_REMOVED, HANDED_OVER and NOT_NOTIFIED.
+-- A repeated release has the holder's fence in ARGV[6]. In place of 0, it can then get the
+-- reply of find_later_grant.lua.
 -- Fails on a replica, if the lock cannot be read, or if the owner did not hold it and the
 -- ticket cannot be removed. A lock that the owner holds is always handed over or deleted.
 local owner, ticket, may_have_seat = ARGV[1], ARGV[2] or '', ARGV[3] == '1'
@@ -22,10 +24,11 @@ else
 
   local function not_held()
     if type(removed) == 'table' then return removed end
-    local has_stepped_out = ARGV[5]  -- then ZREM is proof enough of a master
+    local has_stepped_out = ARGV[5] == '1'  -- then ZREM is proof enough of a master
     if has_stepped_out then return flags end
     local replica_error = include 'shared/replica_error'
-    return replica_error() or flags
+    local find_later_grant = include 'shared/find_later_grant'
+    return replica_error() or ARGV[6] and find_later_grant(ARGV[6]) or flags
   end
   if not fence then return not_held() end
 

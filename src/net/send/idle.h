@@ -25,7 +25,7 @@ static void dlocki_subscriber_ping(dlocki_link *inbox)
 static void dlocki_link_look(dlocki_link *link)
 {
     link->unseen = true;
-    dlocki_link_read(link);
+    dlocki_link_drain(link);
     dlocki_link_timers(link);
     link->unseen = false;
 }

@@ -41,7 +41,7 @@ static bool dlocki_quorum_awaits_yield(const dlock_factory *factory, dlocki_quor
     DLOCKI_EACH_PART (part, quorum) {
         missing -= part->_phase == DLOCKI_PHASE_REST;
     }
-    if (missing > 0 || !has_caller) {
+    if (missing > 0 || !has_caller || factory->now >= quorum->until) {
         return false;
     }
 
@@ -109,7 +109,7 @@ static void dlocki_quorum_extend(dlock_factory *factory, dlocki_quorum *quorum)
     DLOCKI_EACH_PART (part, quorum) {
         if (DLOCKI_HOLDS(part->_phase) && !part->_asked) {
             part->_asked = true;
-            part->_lift = parent->_fence;
+            part->_lift = part->_lift > parent->_fence ? part->_lift : parent->_fence;
             memcpy(part->_label, parent->_label, sizeof part->_label);
             dlocki_part_call(part, call, parent->_lease_ms);
         }
@@ -123,6 +123,13 @@ static void dlocki_quorum_extend(dlock_factory *factory, dlocki_quorum *quorum)
 static bool dlocki_part_is_late(const dlocki_quorum *quorum, const dlocki_record *part)
 {
     return !part->_counted && quorum->parent->_factory->now >= quorum->until;
+}
+
+/* Once the delay of a delayed release is over, only their results tell why parts are missing. */
+static bool dlocki_parts_may_have_left(const dlock_factory *factory, const dlocki_quorum *quorum)
+{
+    return quorum->parent->_flight != NULL &&
+           dlocki_delay_may_be_over(quorum->parent, factory->now);
 }
 
 /* The parent holds the lock, and for no longer than a majority of its parts. */
@@ -146,7 +153,11 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
     }
     dlocki_marks_judge(factory, quorum);
     if (!dlocki_parts_count(factory, quorum)) {
-        dlocki_feed_kind(factory, parent, DLOCKI_EVENT_BROKEN, &few);
+        if (dlocki_parts_may_have_left(factory, quorum)) {
+            dlocki_quorum_conclude(factory, quorum);
+        } else {
+            dlocki_feed_kind(factory, parent, DLOCKI_EVENT_BROKEN, &few);
+        }
         return;
     }
     if (parent->_phase != DLOCKI_PHASE_CONFIRM) {

@@ -1,0 +1,206 @@
+/* A release says whether the lock lasted, even if its command has to be repeated. */
+#include "tests/engine/quorum/quorum.h"
+
+enum { WORK = 2000, DELAY = 200 };
+
+#define READS (&(dlock_options){.expiry_ms = LEASE, .holders = DLOCK_SHARED})
+
+/* The first of two factories has held "k" for a while. The server has all scripts. */
+static struct call *working_holder(const dlock_options *options)
+{
+    crowd_begin(2, LATENCY)->meddled = true;
+    world_load_scripts(&the_world);
+    struct call *holder = holder_in(0, options);
+    run(WORK);
+    return holder;
+}
+
+static void rival_overlaps(int64_t span)
+{
+    world_flush(&the_world);
+    holder_in(1, ONCE);
+    run(span);
+}
+
+static void clock_jumps(struct world *world)
+{
+    world->jump_ms += 500;
+}
+
+static void fence_falls_back(struct world *world)
+{
+    ghost_run(world, "redis.call('ZINCRBY', KEYS[3], -1000000, 'f') return 0", "k", "", "");
+}
+
+/* An idle connection would be replaced before the delay is over. */
+static void extend_reply_is_lost(void)
+{
+    works_again(the_crowd.factories[0], "other");
+    world_fault(&the_world, FAULT_MUTE, EXTEND);
+}
+
+static void results_end(void)
+{
+    dlock_close(the_crowd.factories[1]);
+    world_close(&the_world, the_crowd.factories[0]);
+}
+
+TEST(an_unread_reply_does_not_hide_a_restart)
+{
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(factory, &lock, "k", ONCE), &lock);
+    world_sleep(world, SETTLE);
+
+    server_restarts(world);
+    world_flush(world);
+    world_sleep(world, SETTLE);
+    assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
+    world_close(world, factory);
+}
+
+TEST(a_repeated_release_finds_an_earlier_rival)
+{
+    for (int reads = 0; reads < 2; reads++) {
+        dlock_lock *lock = &working_holder(reads ? READS : ONCE)->lock;
+        rival_overlaps(2 * SETTLE);
+        world_fault(&the_world, FAULT_CLOSE_BEFORE, RELEASE);
+        assert_no(dlock_release(lock), lock, DLOCK_LOST);
+        results_end();
+    }
+}
+
+TEST(a_holder_with_an_older_fence_finds_an_earlier_rival)
+{
+    for (int adopts = 0; adopts < 2; adopts++) {
+        const char *owner = dlock_owner(&working_holder(adopts ? ONCE : READS)->lock);
+        dlock_factory *factory = the_crowd.factories[0];
+        dlock_lock *lock = new_handle();
+        assert_true(adopts ? dlock_adopt(factory, lock, "k", owner, ONCE)
+                           : dlock_acquire(factory, lock, "k", READS));
+
+        rival_overlaps(1500);
+        world_fault(&the_world, FAULT_CLOSE_BEFORE, RELEASE);
+        assert_no(dlock_release(lock), lock, DLOCK_LOST);
+        results_end();
+    }
+}
+
+TEST(a_second_call_compares_the_rival_with_the_first_call)
+{
+    for (int is_lost = 0; is_lost < 2; is_lost++) {
+        dlock_lock *lock = &working_holder(ONCE)->lock;
+        if (is_lost) {
+            rival_overlaps(WORK);
+        } else {
+            waiting_in(1, PATIENT);
+        }
+
+        world_fault(&the_world, FAULT_CLOSE_AFTER, RELEASE)->times = 2;
+        assert_no(dlock_release(lock), lock, DLOCK_UNREACHABLE);
+        run(WORK);
+        assert_int_equal(dlock_release(lock), !is_lost);
+        assert_int_equal(dlock_why(lock)->code, is_lost ? DLOCK_LOST : DLOCK_OK);
+        results_end();
+    }
+}
+
+TEST(a_hand_off_is_no_earlier_rival_even_if_the_clock_jumps)
+{
+    for (int reads = 0; reads < 2; reads++) {
+        dlock_lock *lock = &working_holder(reads ? READS : ONCE)->lock;
+        struct call *waiter = waiting_in(1, PATIENT);
+        world_fault(&the_world, FAULT_MUTE, RELEASE);
+        world_at(&the_world, SETTLE, clock_jumps);
+        assert_yes(dlock_release(lock), lock);
+        assert_succeeds(SETTLE, waiter);
+        results_end();
+    }
+}
+
+TEST(a_fence_that_was_ahead_of_the_clock_shows_no_earlier_rival)
+{
+    for (int64_t ahead_ms = WORK / 2; ahead_ms <= 4 * WORK; ahead_ms *= 2) {
+        dlock_lock *lock = &working_holder(ONCE)->lock;
+        the_world.jump_ms -= ahead_ms;
+        waiting_in(1, PATIENT);
+        world_fault(&the_world, FAULT_MUTE, RELEASE);
+        assert_yes(dlock_release(lock), lock);
+        results_end();
+    }
+}
+
+TEST(a_smaller_fence_shows_no_rival)
+{
+    dlock_lock *lock = &working_holder(ONCE)->lock;
+    world_fault(&the_world, FAULT_MUTE, RELEASE);
+    world_at(&the_world, SETTLE, fence_falls_back);
+    assert_yes(dlock_release(lock), lock);
+    results_end();
+}
+
+TEST(only_a_repeated_release_accepts_a_later_grant)
+{
+    dlock_lock *lock = &working_holder(ONCE)->lock;
+    world_answer(&the_world, RELEASE, "*3\r\n:6\r\n:1\r\n:2\r\n");
+    assert_no(dlock_release(lock), lock, DLOCK_PROTOCOL);
+    results_end();
+}
+
+TEST(a_delayed_release_that_outlasts_its_delay_is_true)
+{
+    dlock_lock *lock = &working_holder(ONCE)->lock;
+    extend_reply_is_lost();
+    assert_yes(dlock_release_after(lock, DELAY), lock);
+    assert_string_equal(world_holder(&the_world, "k"), "");
+    results_end();
+}
+
+TEST(a_delayed_release_that_outlasts_its_delay_finds_an_earlier_rival)
+{
+    dlock_lock *lock = &working_holder(ONCE)->lock;
+    rival_overlaps(WORK);
+    extend_reply_is_lost();
+    assert_no(dlock_release_after(lock, DELAY), lock, DLOCK_LOST);
+    results_end();
+}
+
+TEST(a_delayed_release_cannot_have_removed_the_lock_within_its_delay)
+{
+    dlock_lock *lock = &working_holder(ONCE)->lock;
+    world_flush(&the_world);
+    extend_reply_is_lost();
+    assert_no(dlock_release_after(lock, LEASE), lock, DLOCK_LOST);
+    results_end();
+}
+
+TEST(a_delayed_release_on_a_quorum_may_outlast_its_delay)
+{
+    for (int mute = 1; mute <= 3; mute++) {
+        dlock_lock *lock = &quorum_holder("...", ONCE)->lock;
+        world_fault(&the_world, FAULT_MUTE, EXTEND)->times = mute;
+        assert_yes(dlock_release_after(lock, DELAY), lock);
+        run(BOUND);
+        quorum_end();
+    }
+}
+
+TEST(a_repeated_release_on_a_quorum_finds_an_earlier_rival)
+{
+    dlock_lock *lock = &quorum_holder("...", ONCE)->lock;
+    dismiss_judge();
+    strike("ddd");
+    holder_in(1, ONCE);
+    run(WORK);
+
+    world_fault(&the_world, FAULT_CLOSE_BEFORE, RELEASE)->times = 3;
+    assert_no(dlock_release(lock), lock, DLOCK_LOST);
+    quorum_end();
+}
+
+int main(void)
+{
+    watchdog(60);
+    return run_suite();
+}
