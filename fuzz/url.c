@@ -523,7 +523,7 @@ static void lock_try(dlock_factory *factory, struct nowhere *world, struct told 
         helpers_check(stored, before + real);
     } else {
         FUZZ_CHECK(world->looks == 0 && dlock_why(&lock)->code == DLOCK_ARGUMENT);
-        fuzz_text_check(dlock_why(&lock));
+        fuzz_why_check(&lock);
     }
     free(copy);
     dlock_process(factory);
@@ -532,7 +532,7 @@ static void lock_try(dlock_factory *factory, struct nowhere *world, struct told 
     FUZZ_CHECK(!told->answer || options->fail_open);
     FUZZ_CHECK(!dlock_is_acquired(&lock) && dlock_fence(&lock) == 0);
     if (!repeats) {
-        fuzz_text_check(dlock_why(&lock));
+        fuzz_why_check(&lock);
     }
 }
 

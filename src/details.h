@@ -13,11 +13,12 @@ WAITING
 
     A call that may wait joins the queue, and keeps its place if its connection breaks. It also
     polls if retry_count is above 0, if retry_delay_ms is set, or while another library holds the
-    lock. With no_queue it only polls. Each poll counts as an attempt.
+    lock. With no_queue it only polls. Each poll counts as an attempt. While the server accepts no
+    connection, the attempts back off to about one a second.
 
     With fail_open, an acquire succeeds without a lock if the server does not reply, accepts no
-    connection, or is not ready. Other clients are then not excluded. It does not apply to a
-    refusal, an unknown reply, or a wrong server such as a replica. See docs/reference.md.
+    connection, or is not ready. Other clients are then not excluded. Any other failure fails the
+    call, as does a refusal or a wrong server such as a replica. See docs/reference.md.
 
 RENEWAL
     With auto_renew, the lease is renewed whenever a third of it has passed, until the release or

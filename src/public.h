@@ -364,6 +364,8 @@ DLOCK_DEF bool dlock_extend(dlock_lock *lock, int64_t expiry_ms);
 /* Returns true if the lock was still held and this call released it.
  * You can reuse the handle whatever the result.
  * LOST means that the lock was already gone. A second release reports this without I/O.
+ * If a reply is lost and the repeated command finds no lock, only the fence of an earlier rival can
+ * show a loss. Without one, as with no_fence, the result is true: see docs/reference.md.
  * UNREACHABLE means that the outcome is unknown. Later calls and dlock_close retry the release, and
  * so may you. At worst the lock expires, within the time in the error text.
  * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
@@ -435,7 +437,8 @@ DLOCK_DEF void dlock_stop(dlock_factory *factory);
 /* True while this process holds the lock or is degraded; false as soon as the validity ends. */
 DLOCK_DEF bool dlock_is_acquired(const dlock_lock *lock);
 
-/* Returns true if fail_open let the acquire succeed without a server. */
+/* Returns true if fail_open let the acquire succeed without a server. Right after that acquire, the
+ * text of dlock_why() gives the reason. */
 DLOCK_DEF bool dlock_is_degraded(const dlock_lock *lock);
 
 /* Returns the remaining validity in milliseconds, or 0 if the lock is not held. */

@@ -150,7 +150,9 @@ bool retry_step(struct retry *retry, enum step step)
 
     while (!try_step(retry, step)) {
         bool has_time = clock_ms() + RETRY_MS < gives_up_at(retry, step, tries);
-        if (!may_pass(retry) || !has_time || retry->ended_by.number != 0) {
+        bool keep_has_ended =
+            step == STEP_RELEASE && retry->keep_until != 0 && !dlock_is_acquired(retry->lock);
+        if (!may_pass(retry) || !has_time || keep_has_ended || retry->ended_by.number != 0) {
             return false;
         }
 

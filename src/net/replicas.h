@@ -91,12 +91,12 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_pause_resume(dlocki_node *node, dloc
         return false;
     }
 
-    /* The server stores a lock, so fail_open must not apply if the call's time ends now. */
+    /* This reply is the result if the call's time ends now. */
     if (DLOCKI_ACQUIRES(lock->_phase) && failure->kind != DLOCKI_VERDICT_LATER) {
         const dlocki_origin origin = {failure->cause, false};
         dlocki_say_cause(node, &lock->_why, failure->cause);
         lock->_origin = origin;
-        lock->_heard = true;
+        lock->_evidence = DLOCKI_SAW_ANSWER;
     }
     return true;
 }

@@ -187,6 +187,7 @@ static dlocki_tally dlocki_ask_tally(dlock_factory *factory, dlocki_quorum *quor
                                   "granted a lease that ended before a majority had replied");
                 memset(&part->_origin, 0, sizeof part->_origin);
             }
+            part->_evidence = (unsigned char)dlocki_failure_evidence(part);
             dlocki_part_end(part, true);
         }
         part->_settled |= !dlocki_part_awaits_reply(part) || DLOCKI_HOLDS(part->_phase);
@@ -245,8 +246,9 @@ static void dlocki_quorum_acquire(dlock_factory *factory, dlocki_quorum *quorum)
     bool matter = tally.yes + tally.prompt >= need ||
                   (parent->_options.fail_open && !heard && tally.prompt > 0);
     dlocki_verdict busy = DLOCK_INIT;
-    /* The call's time may end before this attempt does. */
-    parent->_heard = parent->_heard || heard;
+    if (heard) {   /* the call's time may end before this attempt does */
+        parent->_evidence = DLOCKI_SAW_ANSWER;
+    }
     if (tally.no > 0 && tally.yes + tally.no >= need && parent->_options.wait_ms > 0) {
         dlocki_say(&parent->_why, DLOCK_BUSY, 0, "%s", dlock_code_text(DLOCK_BUSY));
     }

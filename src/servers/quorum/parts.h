@@ -204,7 +204,7 @@ typedef struct dlocki_tally {
     int prompt;                /* of these, the server has not failed, or may be back     */
     int failed;
     int refused;               /* of the failed ones                                      */
-    int unusable;              /* of the failed ones, those whose server did reply        */
+    int unusable;              /* of the failed ones, those that have found no outage     */
     int leftovers;             /* of these, the lock may be held by our earlier owner     */
     const dlocki_record *example;   /* one that failed                                    */
 } dlocki_tally;
@@ -223,7 +223,7 @@ static void dlocki_tally_add(dlocki_tally *tally, const dlocki_record *part, boo
     } else {
         tally->failed++;
         tally->refused += code == DLOCK_REFUSED;
-        tally->unusable += code != DLOCK_UNREACHABLE || part->_heard;
+        tally->unusable += code != DLOCK_UNREACHABLE || !dlocki_shows_outage(part->_evidence);
         tally->leftovers += dlocki_origin_of(part).cause == DLOCKI_CAUSE_LEFTOVER;
         tally->example = tally->example == NULL || code == DLOCK_REFUSED ? part : tally->example;
     }
@@ -335,7 +335,7 @@ static bool dlocki_is_heard(const dlock_factory *factory, const dlocki_tally *ta
            tally->yes + tally->unusable >= factory->quorums->need;
 }
 
-/* Too many servers have failed. Only LATER lets fail_open apply. */
+/* Too many servers have failed. */
 static void dlocki_parent_fail(dlock_factory *factory, dlocki_record *parent,
                                const dlocki_tally *tally)
 {
@@ -358,6 +358,7 @@ static void dlocki_parent_fail(dlock_factory *factory, dlocki_record *parent,
     }
     why.node = part->_why.node;
     in.why = &why;
+    in.evidence = heard ? DLOCKI_SAW_ANSWER : DLOCKI_SAW_NOT_READY;
     in.origin = dlocki_origin_of(part);
     in.origin.quotes_stranger = in.origin.quotes_stranger || part->_home->stranger.is_there;
     in.verdict = parent->_phase != DLOCKI_PHASE_REST ? &verdict : NULL;

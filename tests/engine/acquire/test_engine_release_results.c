@@ -175,6 +175,15 @@ TEST(a_delayed_release_cannot_have_removed_the_lock_within_its_delay)
     results_end();
 }
 
+TEST(a_delayed_release_without_any_reply_is_no_loss)
+{
+    dlock_lock *lock = &working_holder(RENEWED)->lock;
+    server_stops(&the_world);
+    assert_no(dlock_release_after(lock, DELAY), lock, DLOCK_UNREACHABLE);
+    assert_false(dlock_is_acquired(lock));
+    results_end();
+}
+
 TEST(a_delayed_release_on_a_quorum_may_outlast_its_delay)
 {
     for (int mute = 1; mute <= 3; mute++) {

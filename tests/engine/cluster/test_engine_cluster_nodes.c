@@ -365,7 +365,10 @@ TEST(a_stuck_slot_is_no_outage_of_its_master)
     for (int has_fence = 0; has_fence < 2; has_fence++) {
         works_again(cluster_begin(1), has_fence ? "k" : "c");
         move_begin(TARGET);
-        goes_on_without_lock();
+        for (int64_t wait_ms = 0; wait_ms <= 2 * BOUND; wait_ms += 500) {
+            struct call *call = ask_for(0, &(dlock_options){.fail_open = true, .wait_ms = wait_ms});
+            assert_fails(3 * BOUND, call, DLOCK_UNREACHABLE);
+        }
         assert_int_equal(burst_degraded("c"), 0);
         servers_end();
     }

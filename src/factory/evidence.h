@@ -1,0 +1,71 @@
+/* Each link keeps its latest evidence, for the calls that fail without a reply of their own. */
+#pragma once
+#include "base/config.h"
+#include "machine/evidence.h"
+#include "factory/outage.h"
+#include "factory/factory.h"
+#include "factory/resources.h"
+
+/* What is found after an idle period may have happened at its beginning. */
+static inline void dlocki_evidence_note(dlocki_link *link, int evidence)
+{
+    link->evidence = evidence;
+    link->evidence_at = link->unseen ? link->used_at : link->node->factory->now;
+}
+
+/* Keeps the text too, for the calls that end in the pause after this connection. */
+static void dlocki_refusal_keep(dlocki_link *link, const dlock_error *why)
+{
+    dlocki_evidence_note(link, DLOCKI_SAW_REFUSAL);
+    link->refusal = *why;
+}
+
+/* After this time without a reply, a server counts as silent. */
+static int64_t dlocki_overdue_ms(const dlocki_link *link)
+{
+    return link->timely_ms + link->node->factory->replicas_timeout_ms + DLOCKI_SILENCE_MS;
+}
+
+/* Earlier evidence counts too, until the next connection has had the time to replace it. */
+static int dlocki_evidence_since(const dlocki_link *link, int64_t since)
+{
+    int64_t lasts_ms = DLOCKI_PAUSE_MAX_MS + dlocki_overdue_ms(link);
+    bool counts =
+        link->evidence_at >= since || link->evidence_at >= link->node->factory->now - lasts_ms;
+    return counts ? link->evidence : (int)DLOCKI_SAW_NOTHING;
+}
+
+/* The node that has this key. In a cluster, the handle's home may only be a guide to it. */
+static const dlocki_node *dlocki_key_node(const dlocki_record *lock)
+{
+    const dlock_factory *factory = lock->_factory;
+    if (!dlocki_outage_is_by_key(factory->layout)) {
+        return lock->_home;
+    }
+
+    const dlocki_outage *outage = factory->layout->outage(lock);
+    DLOCKI_EACH_NODE (node, factory) {
+        if (node->member_outage == outage) {
+            return node;
+        }
+    }
+    return lock->_home;
+}
+
+/* A guide that works does not hide the outage of the key's own node. */
+static int dlocki_evidence_of_both(int at_home, int at_key)
+{
+    return dlocki_shows_outage(at_key) && at_home != DLOCKI_SAW_REFUSAL ? at_key : at_home;
+}
+
+/* The evidence for a command that had no connection, or has lost it. */
+static DLOCKI_ATTRIBUTE((cold)) int dlocki_failure_evidence(const dlocki_record *lock)
+{
+    if (lock->_home->link_count == 0) {
+        return DLOCKI_SAW_NOTHING;
+    }
+
+    int at_home = dlocki_evidence_since(&lock->_home->link, lock->_began_at);
+    int at_key = dlocki_evidence_since(&dlocki_key_node(lock)->link, lock->_began_at);
+    return dlocki_evidence_of_both(at_home, at_key);
+}

@@ -1,0 +1,113 @@
+/* Finds out what it shows about the server that a call's time is up. It may show nothing: the
+ * program may have kept dlock from running, or the call may have waited behind other calls. */
+#pragma once
+#include "base/config.h"
+#include "machine/evidence.h"
+#include "factory/factory.h"
+#include "factory/resources.h"
+#include "factory/evidence.h"
+#include "net/link_state.h"
+#include "net/dns/names.h"
+
+/* Since when has the link awaited a lookup, a connection or a reply? DLOCKI_NEVER: it does not. */
+static int64_t dlocki_awaits_since(const dlocki_link *link)
+{
+    if (link->connection.flight_count > 0) {
+        return link->flights[link->flight_first].sent_at;
+    }
+    if (link->state != DLOCKI_LINK_CONNECTING) {
+        return DLOCKI_NEVER;
+    }
+    if (link->fd >= 0) {
+        return dlocki_has_tls(link) ? link->session.silent_since : link->dialled_at;
+    }
+
+    const dlocki_host *name = dlocki_name_find(link->node->factory, dlocki_link_target(link));
+    if (name == NULL) {
+        return link->opened_at;
+    }
+    return name->lookup != NULL ? name->began_at : DLOCKI_NEVER;
+}
+
+/* Has the server been silent for this time, or else all sentinels that could name it? */
+static bool dlocki_node_is_silent(const dlocki_node *node, const dlocki_record *lock,
+                                  int64_t span_ms)
+{
+    int64_t since = node->factory->now - span_ms;
+    bool are_all_silent = !node->is_found;
+    DLOCKI_EACH_LINK (link, node) {
+        bool is_silent = dlocki_awaits_since(link) <= since ||
+                         dlocki_shows_outage(dlocki_evidence_since(link, lock->_began_at));
+        are_all_silent = are_all_silent && (is_silent || dlocki_is_server_link(link));
+    }
+    return are_all_silent || dlocki_awaits_since(&node->link) <= since;
+}
+
+/* Was a timer noticed late during this call? One that it found at its start does not count. */
+static bool dlocki_was_held_up(const dlocki_record *lock)
+{
+    return lock->_factory->late_at > dlocki_plus(lock->_began_at, DLOCKI_QUIET_MS);
+}
+
+/* No single reply is overdue. Has the server still used up the call's time? A wait_ms that cuts off
+ * the first attempt is the caller's own limit for that. */
+static bool dlocki_was_too_slow(const dlocki_node *node, const dlocki_record *lock)
+{
+    const dlock_factory *factory = node->factory;
+    int64_t span_ms = lock->_deadline - lock->_began_at;
+    if (dlocki_was_held_up(lock)) {
+        return dlocki_node_is_silent(node, lock, span_ms / 2 + 1);
+    }
+    if (span_ms < factory->connect_timeout_ms + factory->reply_timeout_ms) {
+        return true;
+    }
+
+    bool is_awaited = false;
+    DLOCKI_EACH_LINK (link, node) {
+        is_awaited = is_awaited || dlocki_awaits_since(link) != DLOCKI_NEVER;
+    }
+    bool serves_promptly = dlocki_is_proven(&node->link) && node->link.last_ms < DLOCKI_SILENCE_MS;
+    return is_awaited && !serves_promptly;
+}
+
+/* A refusal counts for the calls of its connection, and of the pause after it. */
+static bool dlocki_has_met_refusal(const dlocki_link *link, const dlocki_record *lock)
+{
+    bool has_new_connection = link->state != DLOCKI_LINK_DOWN && !dlocki_was_refused(link);
+    return dlocki_evidence_since(link, lock->_began_at) == DLOCKI_SAW_REFUSAL &&
+           (!has_new_connection || lock->_began_at < link->opened_at);
+}
+
+static int dlocki_node_evidence(const dlocki_node *node, const dlocki_record *lock)
+{
+    int latest = dlocki_evidence_since(&node->link, lock->_began_at);
+    if (dlocki_node_is_silent(node, lock, dlocki_overdue_ms(&node->link))) {
+        return DLOCKI_SAW_SILENCE;
+    }
+    if (dlocki_shows_outage(latest) || dlocki_has_met_refusal(&node->link, lock)) {
+        return latest;
+    }
+    return dlocki_was_too_slow(node, lock) ? DLOCKI_SAW_TOO_SLOW : DLOCKI_SAW_NOTHING;
+}
+
+/* A home without links of its own needs a majority of all nodes. */
+static int dlocki_majority_evidence(const dlocki_record *lock)
+{
+    int outages = 0;
+    DLOCKI_EACH_NODE (node, lock->_factory) {
+        outages += dlocki_shows_outage(dlocki_node_evidence(node, lock));
+    }
+    return 2 * outages >= lock->_factory->node_count ? DLOCKI_SAW_TOO_SLOW : DLOCKI_SAW_NOTHING;
+}
+
+/* Only the handle's home can give the evidence REFUSAL. */
+static DLOCKI_ATTRIBUTE((cold)) int dlocki_timeout_evidence(const dlocki_record *lock)
+{
+    if (lock->_home->link_count == 0) {
+        return dlocki_majority_evidence(lock);
+    }
+
+    int at_home = dlocki_node_evidence(lock->_home, lock);
+    int at_key = dlocki_node_evidence(dlocki_key_node(lock), lock);
+    return dlocki_evidence_of_both(at_home, at_key);
+}

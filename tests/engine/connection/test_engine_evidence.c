@@ -1,0 +1,231 @@
+/* A call with fail_open continues only if an attempt to reach its server has shown an outage. */
+#include "tests/engine/quorum/quorum.h"
+
+#include "tests/engine/bursts.h"
+#include "tests/harness/scripted/fake_tls.h"
+
+enum { SHORT = 50, BLOCKED = BOUND + 500 };
+
+#define HURRIED (&(dlock_options){.fail_open = true, .wait_ms = SHORT})
+#define SAYS_NO_LOGIN "-ERR Protocol error: unauthenticated multibulk length\r\n"
+
+static const struct {
+    const char *reply;
+    const char *text;
+} refusals[] = {{SAYS_NO_LOGIN, "requires a password"},
+                {"-DENIED Redis is running in protected mode\r\n", "protected mode"}};
+
+static dlock_factory *evidence_begin(int64_t latency_ms)
+{
+    return crowd_begin(1, latency_ms)->factories[0];
+}
+
+static void evidence_end(void)
+{
+    world_close(&the_world, the_crowd.factories[0]);
+}
+
+static void server_hangs_up_with(const char *reply)
+{
+    struct fault *fault = world_fault(&the_world, FAULT_ANSWER_LAST, ANY_COMMAND);
+    fault->text = reply;
+    fault->times = 0;
+}
+
+static void assert_result(const struct call *call, bool continues, const char *text)
+{
+    crowd_finish(&the_crowd, call);
+    assert_int_equal(call->answer, continues);
+    assert_int_equal(dlock_is_degraded(&call->lock), continues);
+    assert_mentions(dlock_why(&call->lock)->text, text);
+}
+
+/* Starts a call, after which the event loop does not run for this time. */
+static struct call *ask_and_block(const dlock_options *options, int64_t span)
+{
+    struct call *call = ask_for(0, options);
+    world_sleep(&the_world, span);
+    return call;
+}
+
+TEST(a_refusal_counts_for_all_calls_of_its_connection)
+{
+    for (size_t i = 0; i < COUNT(refusals); i++) {
+        evidence_begin(LATENCY);
+        server_hangs_up_with(refusals[i].reply);
+        const struct call *calls = burst_start("k");
+        for (int n = 0; n < BURST; n++) {
+            assert_result(&calls[n], false, refusals[i].text);
+        }
+        evidence_end();
+    }
+}
+
+TEST(a_refusal_counts_in_the_pause_after_it)
+{
+    dlock_factory *factory = evidence_begin(LATENCY);
+    server_hangs_up_with(SAYS_NO_LOGIN);
+    for (int i = 0; i < 10; i++) {
+        assert_result(ask_for(0, HURRIED), false, "requires a password");
+    }
+
+    dlock_lock lock = DLOCK_INIT;
+    assert_false(dlock_acquire(factory, &lock, "k", &(dlock_options){.wait_ms = SETTLE}));
+    assert_mentions(dlock_why(&lock)->text, "requires a password");
+    evidence_end();
+}
+
+TEST(a_refusal_is_read_even_if_a_send_fails_first)
+{
+    evidence_begin(LATENCY);
+    server_hangs_up_with(SAYS_NO_LOGIN);
+    const struct call *first = ask_for(0, HURRIED);
+    seen_next(ASK);
+    world_sleep(&the_world, TRIP);
+
+    burst_start("k");
+    assert_result(first, false, "requires a password");
+    evidence_end();
+}
+
+TEST(a_server_that_refuses_and_then_fails_has_an_outage)
+{
+    for (int way = 0; way < 4; way++) {
+        evidence_begin(LATENCY);
+        server_hangs_up_with(SAYS_NO_LOGIN);
+        assert_result(ask_for(0, FAILS_OPEN), false, "requires a password");
+
+        (way % 2 == 0 ? server_dies : server_stops)(&the_world);
+        run(way < 2 ? 0 : PAUSE);
+        assert_result(ask_for(0, way < 2 ? FAILS_OPEN : HURRIED), true, "");
+        evidence_end();
+    }
+}
+
+TEST(a_loop_that_is_blocked_before_the_request_finds_no_outage)
+{
+    for (int way = 0; way < 4; way++) {
+        dlock_factory *factory = evidence_begin(LATENCY);
+        if (way % 2 == 1) {
+            with_fake_tls(factory);
+        }
+
+        assert_result(ask_and_block(way < 2 ? FAILS_OPEN : HURRIED, BLOCKED), false, "");
+        assert_int_equal(burst_degraded("other"), 0);
+        evidence_end();
+    }
+}
+
+TEST(a_handshake_that_begins_too_late_starts_no_outage)
+{
+    with_fake_tls(evidence_begin(LATENCY));
+    assert_result(ask_and_block(FAILS_OPEN, DLOCK_DEFAULT_CONNECT_TIMEOUT_MS + SHORT), false, "");
+    assert_int_equal(burst_degraded("other"), 0);
+    evidence_end();
+}
+
+TEST(a_loop_that_leaves_no_time_for_a_reply_finds_no_outage)
+{
+    evidence_begin(SHORT);
+    assert_result(ask_and_block(FAILS_OPEN, BOUND - SHORT), false, "was blocked");
+    evidence_end();
+}
+
+TEST(an_address_that_a_blocked_loop_has_not_tried_has_no_outage)
+{
+    evidence_begin(LATENCY);
+    the_world.address_count = 2;
+    the_world.addresses[0].later_errno = ECONNREFUSED;
+    assert_result(ask_and_block(FAILS_OPEN, BLOCKED), false, "");
+    evidence_end();
+}
+
+TEST(the_end_of_an_idle_connection_is_no_outage)
+{
+    works_again(evidence_begin(LATENCY), "k");
+    world_cut_commands(&the_world);
+    run(SETTLE);
+    assert_result(ask_and_block(HURRIED, 2 * SHORT), false, "was blocked");
+    evidence_end();
+}
+
+TEST(a_loop_that_is_blocked_after_the_request_finds_the_outage)
+{
+    for (int is_hurried = 0; is_hurried < 2; is_hurried++) {
+        works_again(evidence_begin(LATENCY), "k");
+        server_stops(&the_world);
+        assert_result(is_hurried ? ask_and_block(HURRIED, 2 * SHORT)
+                                 : ask_and_block(FAILS_OPEN, BLOCKED),
+                      true, "reply");
+        evidence_end();
+    }
+}
+
+TEST(a_blocked_loop_needs_the_outage_of_a_majority)
+{
+    static const char *const servers[] = {"...", "k..", "kk.", "kk.."};
+    for (size_t i = 0; i < COUNT(servers); i++) {
+        quorum_begin(servers[i], 1);
+        dismiss_judge();
+        assert_result(ask_and_block(FAILS_OPEN, BLOCKED), i >= 2, "");
+        evidence_end();
+    }
+}
+
+TEST(a_backlog_is_an_outage_only_behind_a_silent_connection)
+{
+    const dlock_config config = {.connect_timeout_ms = 100, .command_timeout_ms = 200};
+    for (int is_silent = 0; is_silent < 2; is_silent++) {
+        crowd_begin(0, SHORT);
+        world_load_scripts(&the_world);
+        works_again(join(NULL, &config), "k");
+        the_world.stopped = is_silent;
+        while (the_crowd.call_count < CROWD_CALLS) {
+            burst_start("k");
+        }
+
+        crowd_until(&the_crowd, CROWD_CALLS);
+        for (int i = 0; i < CROWD_CALLS; i++) {
+            assert_int_equal(dlock_is_degraded(&the_crowd.calls[i].lock), is_silent);
+        }
+        assert_int_equal(the_crowd.calls[CROWD_CALLS - 1].answer, is_silent);
+        evidence_end();
+    }
+}
+
+TEST(replies_that_are_too_slow_in_sum_are_an_outage)
+{
+    evidence_begin(450);
+    server_restarts(&the_world);   /* so that it lacks the script */
+    the_world.addresses[0].delay_ms = 900;
+    assert_result(ask_for(0, FAILS_OPEN), true, "No reply came");
+    evidence_end();
+}
+
+TEST(a_lack_of_random_numbers_is_no_outage)
+{
+    evidence_begin(LATENCY);
+    the_world.no_random = true;
+    assert_result(ask_for(0, FAILS_OPEN), false, "random numbers");
+    evidence_end();
+}
+
+TEST(a_call_that_continues_says_why)
+{
+    dlock_factory *factory = evidence_begin(LATENCY);
+    world_answer(&the_world, ASK, "-NOREPLICAS Not enough good replicas to write.\r\n");
+    dlock_lock lock = DLOCK_INIT;
+    assert_true(dlock_acquire(factory, &lock, "k", FAILS_OPEN) && dlock_is_degraded(&lock));
+    assert_int_equal(dlock_why(&lock)->code, DLOCK_OK);
+    assert_mentions(dlock_why(&lock)->text, "too few replicas");
+
+    assert_true(dlock_release(&lock));
+    assert_string_equal(dlock_why(&lock)->text, "");
+    evidence_end();
+}
+
+int main(void)
+{
+    watchdog(60);
+    return run_suite();
+}
