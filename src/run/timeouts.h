@@ -43,6 +43,14 @@ static bool dlocki_node_is_silent(const dlocki_node *node, const dlocki_record *
     return are_all_silent || dlocki_awaits_since(&node->link) <= since;
 }
 
+/* A poll has ended after this timer. */
+static inline void dlocki_lateness_note(dlock_factory *factory, int64_t due_at)
+{
+    if (factory->now > dlocki_plus(due_at, DLOCKI_QUIET_MS + factory->kernel->grain_ms)) {
+        factory->late_at = factory->now;
+    }
+}
+
 /* Was a timer noticed late during this call? One that it found at its start does not count. */
 static bool dlocki_was_held_up(const dlocki_record *lock)
 {
@@ -73,9 +81,9 @@ static bool dlocki_was_too_slow(const dlocki_node *node, const dlocki_record *lo
 /* A refusal counts for the calls of its connection, and of the pause after it. */
 static bool dlocki_has_met_refusal(const dlocki_link *link, const dlocki_record *lock)
 {
-    bool has_new_connection = link->state != DLOCKI_LINK_DOWN && !dlocki_was_refused(link);
-    return dlocki_evidence_since(link, lock->_began_at) == DLOCKI_SAW_REFUSAL &&
-           (!has_new_connection || lock->_began_at < link->opened_at);
+    bool follows_refusal = dlocki_evidence_since(link, lock->_began_at) == DLOCKI_SAW_REFUSAL;
+    bool has_met_pause = link->state == DLOCKI_LINK_DOWN || lock->_began_at < link->opened_at;
+    return dlocki_was_refused(link) || (follows_refusal && has_met_pause);
 }
 
 static int dlocki_node_evidence(const dlocki_node *node, const dlocki_record *lock)
@@ -84,7 +92,10 @@ static int dlocki_node_evidence(const dlocki_node *node, const dlocki_record *lo
     if (dlocki_node_is_silent(node, lock, dlocki_overdue_ms(&node->link))) {
         return DLOCKI_SAW_SILENCE;
     }
-    if (dlocki_shows_outage(latest) || dlocki_has_met_refusal(&node->link, lock)) {
+    if (dlocki_has_met_refusal(&node->link, lock)) {
+        return DLOCKI_SAW_REFUSAL;
+    }
+    if (dlocki_shows_outage(latest)) {
         return latest;
     }
     return dlocki_was_too_slow(node, lock) ? DLOCKI_SAW_TOO_SLOW : DLOCKI_SAW_NOTHING;

@@ -83,6 +83,16 @@ for url in "unix://$work/second.sock" "$quorum"; do
         eval 'exits "$key" 0 && is "$(on second exists "$key")" 0'
 done
 
+key=overlapped
+client "$key" -v --lease 3000
+holds "$key" && redis del "$key" >/dev/null
+run 20 "$dlock" "$key" sleep 1
+redis client pause 60000 write >/dev/null
+ends_in_outage
+redis client unpause >/dev/null
+check 'a repeated release reports an earlier rival' \
+    eval 'exits "$key" 75 && has_said "another client had acquired it"'
+
 # fails_in_outage KEY OPTION...: the job exits with 7, and the server rejects the release.
 fails_in_outage() {
     key=$1

@@ -4,6 +4,7 @@
 enum { WORK = 2000, DELAY = 200 };
 
 #define READS (&(dlock_options){.expiry_ms = LEASE, .holders = DLOCK_SHARED})
+#define SITS (&(dlock_options){.expiry_ms = LEASE, .holders = 2})
 
 /* The first of two factories has held "k" for a while. The server has all scripts. */
 static struct call *working_holder(const dlock_options *options)
@@ -24,7 +25,7 @@ static void rival_overlaps(int64_t span)
 
 static void clock_jumps(struct world *world)
 {
-    world->jump_ms += 500;
+    world->jump_ms += 3000;
 }
 
 static void fence_falls_back(struct world *world)
@@ -74,13 +75,13 @@ TEST(a_repeated_release_finds_an_earlier_rival)
 TEST(a_holder_with_an_older_fence_finds_an_earlier_rival)
 {
     for (int adopts = 0; adopts < 2; adopts++) {
-        const char *owner = dlock_owner(&working_holder(adopts ? ONCE : READS)->lock);
+        const char *owner = dlock_owner(&working_holder(adopts ? ONCE : SITS)->lock);
         dlock_factory *factory = the_crowd.factories[0];
         dlock_lock *lock = new_handle();
         assert_true(adopts ? dlock_adopt(factory, lock, "k", owner, ONCE)
-                           : dlock_acquire(factory, lock, "k", READS));
+                           : dlock_acquire(factory, lock, "k", SITS));
 
-        rival_overlaps(1500);
+        rival_overlaps(2 * SETTLE);
         world_fault(&the_world, FAULT_CLOSE_BEFORE, RELEASE);
         assert_no(dlock_release(lock), lock, DLOCK_LOST);
         results_end();
@@ -136,6 +137,15 @@ TEST(a_smaller_fence_shows_no_rival)
     dlock_lock *lock = &working_holder(ONCE)->lock;
     world_fault(&the_world, FAULT_MUTE, RELEASE);
     world_at(&the_world, SETTLE, fence_falls_back);
+    assert_yes(dlock_release(lock), lock);
+    results_end();
+}
+
+TEST(a_fence_that_was_only_counted_up_shows_no_rival)
+{
+    dlock_lock *lock = &working_holder(READS)->lock;
+    ghost_run(&the_world, "redis.call('ZINCRBY', KEYS[3], 1, 'f') return 0", "k", "", "");
+    world_fault(&the_world, FAULT_MUTE, RELEASE);
     assert_yes(dlock_release(lock), lock);
     results_end();
 }

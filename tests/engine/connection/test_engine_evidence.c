@@ -174,7 +174,7 @@ TEST(a_blocked_loop_needs_the_outage_of_a_majority)
 
 TEST(a_backlog_is_an_outage_only_behind_a_silent_connection)
 {
-    const dlock_config config = {.connect_timeout_ms = 100, .command_timeout_ms = 200};
+    const dlock_config config = {.connect_timeout_ms = 100, .command_timeout_ms = 230};
     for (int is_silent = 0; is_silent < 2; is_silent++) {
         crowd_begin(0, SHORT);
         world_load_scripts(&the_world);
@@ -197,7 +197,7 @@ TEST(replies_that_are_too_slow_in_sum_are_an_outage)
 {
     evidence_begin(450);
     server_restarts(&the_world);   /* so that it lacks the script */
-    the_world.addresses[0].delay_ms = 900;
+    the_world.addresses[0].delay_ms = 1400;
     assert_result(ask_for(0, FAILS_OPEN), true, "No reply came");
     evidence_end();
 }
