@@ -9,6 +9,18 @@
 #include "net/link_state.h"
 #include "net/dns/names.h"
 
+/* The addresses may have come long ago, while no thread has collected them. */
+static bool dlocki_name_is_awaited(const dlock_factory *factory, const dlocki_host *name)
+{
+    if (name->lookup == NULL) {
+        return false;
+    }
+
+    dlocki_found found;
+    bool has_ended = factory->kernel->lookup_collect(factory->context, name->lookup, &found);
+    return !has_ended || found.count <= 0;
+}
+
 /* Since when has the link awaited a lookup, a connection or a reply? DLOCKI_NEVER: it does not. */
 static int64_t dlocki_awaits_since(const dlocki_link *link)
 {
@@ -26,7 +38,7 @@ static int64_t dlocki_awaits_since(const dlocki_link *link)
     if (name == NULL) {
         return link->opened_at;
     }
-    return name->lookup != NULL ? name->began_at : DLOCKI_NEVER;
+    return dlocki_name_is_awaited(link->node->factory, name) ? name->began_at : DLOCKI_NEVER;
 }
 
 /* Has the server been silent for this time, or else all sentinels that could name it? */
@@ -111,6 +123,22 @@ static int dlocki_majority_evidence(const dlocki_record *lock)
     return 2 * outages >= lock->_factory->node_count ? DLOCKI_SAW_TOO_SLOW : DLOCKI_SAW_NOTHING;
 }
 
+/* Without a map, a call goes from node to node of a cluster, and may just have come to a new one. Do
+ * most of them show an outage, or owe a reply since before the deadline, while none has replied? */
+static bool dlocki_guides_are_silent(const dlocki_record *lock)
+{
+    const dlock_factory *factory = lock->_factory;
+    int silent = 0;
+    DLOCKI_EACH_NODE (node, factory) {
+        if (node->spoke) {
+            return false;
+        }
+        silent += dlocki_shows_outage(dlocki_evidence_since(&node->link, lock->_began_at)) ||
+                  dlocki_awaits_since(&node->link) < lock->_deadline;
+    }
+    return silent > 1 && 2 * silent > factory->node_count;
+}
+
 /* Only the handle's home can give the evidence REFUSAL. */
 static DLOCKI_ATTRIBUTE((cold)) int dlocki_timeout_evidence(const dlocki_record *lock)
 {
@@ -119,6 +147,11 @@ static DLOCKI_ATTRIBUTE((cold)) int dlocki_timeout_evidence(const dlocki_record 
     }
 
     int at_home = dlocki_node_evidence(lock->_home, lock);
+    bool is_in_cluster = dlocki_outage_is_by_key(lock->_factory->layout);
+    if (at_home == DLOCKI_SAW_NOTHING && is_in_cluster && dlocki_guides_are_silent(lock)) {
+        return DLOCKI_SAW_TOO_SLOW;
+    }
+
     int at_key = dlocki_node_evidence(dlocki_key_node(lock), lock);
     return dlocki_evidence_of_both(at_home, at_key);
 }

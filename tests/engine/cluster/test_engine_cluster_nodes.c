@@ -374,6 +374,25 @@ TEST(a_stuck_slot_is_no_outage_of_its_master)
     }
 }
 
+TEST(a_busy_loop_finds_an_outage_only_if_several_hosts_fail)
+{
+    for (int stopped = 1; stopped <= MASTERS; stopped += MASTERS - 1) {
+        cluster_begin(0);
+        join("redis+cluster://s0,s1,s2", NULL);
+        for (int i = 0; i < stopped; i++) {
+            several_stop(i);
+        }
+
+        struct call *call = ask_for(0, &(dlock_options){.fail_open = true, .wait_ms = 700});
+        while (call->told == 0) {
+            world_sleep(&the_world, 200);
+            dlock_process(call->factory);
+        }
+        assert_int_equal(dlock_is_degraded(&call->lock), stopped == MASTERS);
+        world_close(&the_world, call->factory);
+    }
+}
+
 TEST(a_cut_connection_does_not_send_a_release_to_a_dead_node)
 {
     for (size_t i = 0; i < 2 * COUNT(deaths); i++) {

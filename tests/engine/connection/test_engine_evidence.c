@@ -149,6 +149,15 @@ TEST(the_end_of_an_idle_connection_is_no_outage)
     evidence_end();
 }
 
+TEST(the_reset_of_an_idle_connection_is_no_outage)
+{
+    works_again(evidence_begin(LATENCY), "k");
+    run(BOUND);
+    world_fault(&the_world, FAULT_CLOSE_BEFORE, ASK);
+    assert_result(ask_and_block(FAILS_OPEN, BLOCKED), false, "was blocked");
+    evidence_end();
+}
+
 TEST(a_loop_that_is_blocked_after_the_request_finds_the_outage)
 {
     for (int is_hurried = 0; is_hurried < 2; is_hurried++) {

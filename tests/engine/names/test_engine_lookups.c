@@ -293,6 +293,20 @@ TEST(a_slow_host_of_a_cluster_delays_only_itself)
     servers_end();
 }
 
+TEST(a_blocked_loop_finds_an_outage_only_if_its_lookup_is_slow)
+{
+    for (int is_slow = 0; is_slow < 2; is_slow++) {
+        struct crowd *crowd = begin("redis://db");
+        dns.takes_ms = is_slow ? HANGS : SETTLE;
+        struct call *call = ask_for(0, &(dlock_options){.fail_open = true});
+        world_sleep(crowd->world, 2 * BOUND);
+
+        crowd_finish(crowd, call);
+        assert_int_equal(call->answer, is_slow);
+        crowd_close(crowd);
+    }
+}
+
 int main(void)
 {
     return run_suite();
