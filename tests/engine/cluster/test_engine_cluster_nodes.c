@@ -374,6 +374,22 @@ TEST(a_stuck_slot_is_no_outage_of_its_master)
     }
 }
 
+TEST(a_stuck_slot_ends_the_outage_of_its_master)
+{
+    works_again(cluster_begin(1), "k");
+    several_kill(HOME);
+    goes_on_without_lock();
+    several_start(HOME);
+    move_begin(TARGET);
+    run(DLOCKI_OUTAGE_MS);
+
+    struct call *test = ask_for(0, FAILS_OPEN);
+    run(PAUSE);
+    assert_int_equal(burst_degraded("c"), 0);
+    assert_fails(BOUND, test, DLOCK_UNREACHABLE);
+    servers_end();
+}
+
 TEST(a_busy_loop_finds_an_outage_only_if_several_hosts_fail)
 {
     for (int stopped = 1; stopped <= MASTERS; stopped += MASTERS - 1) {

@@ -102,6 +102,31 @@ TEST(a_server_that_refuses_and_then_fails_has_an_outage)
     }
 }
 
+TEST(a_wrong_server_that_fails_shows_no_outage_of_the_right_one)
+{
+    static const char *const replies[] = {"HTTP/1.1 400 Bad Request\r\n", "-READONLY replica\r\n"};
+    for (size_t i = 0; i < COUNT(replies); i++) {
+        evidence_begin(LATENCY);
+        world_answer(&the_world, ASK, replies[i]);
+        world_at(&the_world, SETTLE, server_dies);
+        assert_result(ask_for(0, &(dlock_options){.fail_open = true, .wait_ms = BOUND}), false, "");
+        evidence_end();
+    }
+}
+
+TEST(an_invalid_reply_ends_an_outage)
+{
+    evidence_begin(LATENCY);
+    server_dies(&the_world);
+    assert_result(ask_for(0, FAILS_OPEN), true, "refuses connections");
+
+    server_revives(&the_world);
+    server_hangs_up_with("nonsense\r\n");
+    assert_result(ask_for(0, ONCE), false, "invalid");
+    assert_result(ask_for(0, FAILS_OPEN), false, "invalid");
+    evidence_end();
+}
+
 TEST(a_loop_that_is_blocked_before_the_request_finds_no_outage)
 {
     for (int way = 0; way < 4; way++) {
