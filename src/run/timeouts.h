@@ -1,5 +1,5 @@
-/* Finds out what it shows about the server that a call's time is up. It may show nothing: the
- * program may have kept dlock from running, or the call may have waited behind other calls. */
+/* When a call's time is up, decides whether that is evidence of an outage. It is not if the program
+ * has kept dlock from running, or if the call has only waited for its turn among other calls. */
 #pragma once
 #include "base/config.h"
 #include "machine/evidence.h"
@@ -55,10 +55,12 @@ static bool dlocki_node_is_silent(const dlocki_node *node, const dlocki_record *
     return are_all_silent || dlocki_awaits_since(&node->link) <= since;
 }
 
-/* A poll has ended after this timer. */
-static inline void dlocki_lateness_note(dlock_factory *factory, int64_t due_at)
+/* A poll has ended after this timer. Even if that is only just so, the first poll for a while may
+ * find events that came long before. */
+static inline void dlocki_lateness_note(dlock_factory *factory, int64_t due_at, bool has_old_news)
 {
-    if (factory->now > dlocki_plus(due_at, DLOCKI_QUIET_MS + factory->kernel->grain_ms)) {
+    if (has_old_news ||
+        factory->now > dlocki_plus(due_at, DLOCKI_QUIET_MS + factory->kernel->grain_ms)) {
         factory->late_at = factory->now;
     }
 }

@@ -158,11 +158,11 @@ TEST(only_a_repeated_release_accepts_a_later_grant)
     results_end();
 }
 
-TEST(a_delayed_release_that_outlasts_its_delay_is_true)
+TEST(a_delayed_release_that_outlasts_its_delay_is_no_loss)
 {
     dlock_lock *lock = &working_holder(ONCE)->lock;
     extend_reply_is_lost();
-    assert_yes(dlock_release_after(lock, DELAY), lock);
+    assert_no(dlock_release_after(lock, DELAY), lock, DLOCK_UNREACHABLE);
     assert_string_equal(world_holder(&the_world, "k"), "");
     results_end();
 }
@@ -185,6 +185,15 @@ TEST(a_delayed_release_cannot_have_removed_the_lock_within_its_delay)
     results_end();
 }
 
+TEST(a_lease_that_ends_before_the_delay_is_lost)
+{
+    dlock_lock *lock = &working_holder(&(dlock_options){.expiry_ms = WORK + DELAY})->lock;
+    works_again(the_crowd.factories[0], "other");
+    world_fault(&the_world, FAULT_DEAF, EXTEND);
+    assert_no(dlock_release_after(lock, LEASE), lock, DLOCK_LOST);
+    results_end();
+}
+
 TEST(a_delayed_release_without_any_reply_is_no_loss)
 {
     dlock_lock *lock = &working_holder(RENEWED)->lock;
@@ -199,7 +208,8 @@ TEST(a_delayed_release_on_a_quorum_may_outlast_its_delay)
     for (int mute = 1; mute <= 3; mute++) {
         dlock_lock *lock = &quorum_holder("...", ONCE)->lock;
         world_fault(&the_world, FAULT_MUTE, EXTEND)->times = mute;
-        assert_yes(dlock_release_after(lock, DELAY), lock);
+        assert_int_equal(dlock_release_after(lock, DELAY), mute == 1);
+        assert_int_equal(dlock_why(lock)->code, mute == 1 ? DLOCK_OK : DLOCK_UNREACHABLE);
         run(BOUND);
         quorum_end();
     }

@@ -374,6 +374,20 @@ TEST(a_stuck_slot_is_no_outage_of_its_master)
     }
 }
 
+TEST(a_slot_that_moves_to_a_failed_node_has_an_outage)
+{
+    for (size_t i = 0; i < COUNT(deaths); i++) {
+        works_again(cluster_begin(1), "c");
+        move_begin(TARGET);
+        deaths[i](TARGET);
+        for (int n = 0; n < 30; n++) {
+            struct call *call = ask_for(0, &(dlock_options){.fail_open = true, .wait_ms = 100});
+            assert_succeeds(PAUSE, call);
+        }
+        servers_end();
+    }
+}
+
 TEST(a_stuck_slot_ends_the_outage_of_its_master)
 {
     works_again(cluster_begin(1), "k");

@@ -149,6 +149,13 @@ TEST(a_handshake_that_begins_too_late_starts_no_outage)
     evidence_end();
 }
 
+TEST(a_loop_that_wakes_at_the_deadline_finds_no_outage)
+{
+    evidence_begin(LATENCY);
+    assert_result(ask_and_block(HURRIED, SHORT + 1), false, "was blocked");
+    evidence_end();
+}
+
 TEST(a_loop_that_leaves_no_time_for_a_reply_finds_no_outage)
 {
     evidence_begin(SHORT);
