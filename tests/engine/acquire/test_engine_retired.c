@@ -211,6 +211,33 @@ TEST(an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence)
     end(world, factory, &listener);
 }
 
+/* Redis reads 16 KB of a connection that was reset, and the script's text takes half of that. */
+TEST(the_text_of_the_script_comes_after_many_undos)
+{
+    for (int count = 4; count <= 32; count += 28) {
+        struct crowd *crowd = crowd_begin(1, 0);
+        struct world *world = crowd->world;
+        works_again(crowd->factories[0], "k");
+        server_stops(world);
+        for (int i = 0; i < count; i++) {
+            char key[32];
+            (void)snprintf(key, sizeof key, "lock:order:%d", i);
+            crowd_acquire(crowd, 0, key, &(dlock_options){0});
+        }
+        crowd_until(crowd, count);
+
+        int first = world_seen(world, DLOCKI_COMMAND_RELEASE);
+        server_goes_on(world);
+        world_sleep(world, 1);
+        int short_ones = count == 32 ? count : 0;
+        for (int i = 0; i <= short_ones; i++) {
+            assert_int_equal(world_nth(world, DLOCKI_COMMAND_RELEASE, first + i)->whole,
+                             i == short_ones);
+        }
+        crowd_close(crowd);
+    }
+}
+
 int main(void)
 {
     watchdog(120);
