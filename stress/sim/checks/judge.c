@@ -400,14 +400,14 @@ static void judge_duration(struct world *world, const struct hand *hand, bool an
                !was_absent(world, hand)) {
         find(world, "client %d.%d waited %lld ms, with a wait_ms of %lld", hand->client->number,
              hand->number, (long long)(waited_us / MS), (long long)options->wait_ms);
+    } else if (!is_final) {
+        judge_retries(world, hand, dlock_is_degraded(hand->lock) ? DLOCK_UNREACHABLE : why->code);
     }
 }
 
 /* An acquire has ended without the lock. */
 static void judge_refusal(struct world *world, const struct hand *hand, int code)
 {
-    const dlock_options *options = &hand->options;
-    bool strict = all_is_well(hand);
     if (code == DLOCK_REFUSED && world->cluster.stands && world->pace_us[FAULT_LITTER] == 0 &&
         !is_true_refusal(hand->client, dlock_why(hand->lock)->text)) {
         find(world, "client %d.%d takes a passing error for a refusal", hand->client->number,
@@ -415,10 +415,6 @@ static void judge_refusal(struct world *world, const struct hand *hand, int code
     } else if (code == DLOCK_BUSY && hand->refusals == 0) {
         find(world, "client %d.%d was told that somebody holds the lock, and nobody did",
              hand->client->number, hand->number);
-    } else if (strict && code == DLOCK_BUSY && options->no_queue && options->wait_ms == 0 &&
-               world->quorum.need == 0 && hand->refusals != options->retry_count + 1) {
-        find(world, "client %d.%d made %d attempts, with a retry_count of %d", hand->client->number,
-             hand->number, hand->refusals, (int)options->retry_count);
     } else {
         judge_recovery(hand, code, false);
     }

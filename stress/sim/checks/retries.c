@@ -1,4 +1,4 @@
-/* A waiter asks again in time, and not too often. */
+/* A waiter asks again in time, and not too often. It does not give up early. */
 #include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
@@ -19,6 +19,8 @@ void judge_wait_begins(struct hand *hand)
 {
     hand->asks_by = NEVER;
     hand->rests_until = 0;
+    hand->checks = 0;
+    hand->checks_from = NEVER;
     hand->served_at = NEVER;
     hand->looked_until = 0;
     hand->score = 0;
@@ -27,6 +29,14 @@ void judge_wait_begins(struct hand *hand)
     hand->arrival = 0;
     hand->stepped_out = false;
     judge_first(hand->client->world, hand, false);
+}
+
+/* An ask at the end of the lease that the last refusal named may be a check, and no attempt. */
+static void check_note(struct hand *hand, int64_t lease_us)
+{
+    int64_t now = hand->client->world->now;
+    hand->checks += now >= hand->checks_from;
+    hand->checks_from = now + lease_us - lease_us / 50 - 3 * MS;   /* clocks drift and round */
 }
 
 /* When is it to ask again at the latest? "When the holder's lease must have ended, at the latest
@@ -49,6 +59,8 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
     bool looks_again =
         hand->asks == ASKS_SEVERAL && options->retry_count == 0 && options->wait_ms == 0;
     bool wants_place = !options->no_queue && !looks_again && !hand->stepped_out;
+
+    check_note(hand, lease_us);
     if (wants_place && place == 0) {
         hand->asks_by = world->now + slack_us;
         return;
@@ -75,5 +87,52 @@ void judge_pace(struct world *world, struct hand *hand, const struct scene *scen
     if (*until > world->now + LOOKS_US) {
         find(world, "client %d.%d looks after lock%d all the time", hand->client->number,
              hand->number, hand->key);
+    }
+}
+
+/* A waiter in the queue also asks for its ticket, and a quorum refuses on several servers. */
+static void judge_attempts(struct world *world, const struct hand *hand)
+{
+    const dlock_options *options = &hand->options;
+    bool only_polls = options->no_queue && options->wait_ms == 0 && world->quorum.need == 0;
+    if (!only_polls || hand->asks != ASKS_ONE || !all_is_well(hand)) {
+        return;
+    }
+
+    int surplus = hand->refusals - 1 - options->retry_count;
+    if (surplus < 0 || surplus > hand->checks) {
+        find(world, "client %d.%d asked %d times, with a retry_count of %d and %d checks",
+             hand->client->number, hand->number, hand->refusals, (int)options->retry_count,
+             hand->checks);
+    }
+}
+
+/* No fault shortens a pause. */
+static void judge_pauses(struct world *world, const struct hand *hand)
+{
+    const dlock_options *options = &hand->options;
+    int64_t pause_ms =
+        options->retry_delay_ms > 0 ? options->retry_delay_ms : DLOCK_DEFAULT_RETRY_MIN_MS;
+    int64_t due_ms = options->retry_count * pause_ms;
+    if (options->wait_ms > 0) {
+        due_ms = least(due_ms, options->wait_ms);
+    }
+
+    int64_t waited_us = world->now - hand->began_at;
+    if (waited_us + waited_us / 100 + MS < due_ms * MS) {
+        find(world, "client %d.%d gave up after %lld ms, and its retries take %lld ms",
+             hand->client->number, hand->number, (long long)(waited_us / MS), (long long)due_ms);
+    }
+}
+
+void judge_retries(struct world *world, const struct hand *hand, int code)
+{
+    /* A batch also ends if it cannot extend an earlier key. */
+    bool found_no_server = code == DLOCK_UNREACHABLE && hand->asks == ASKS_ONE;
+    if (code == DLOCK_BUSY || found_no_server) {
+        judge_pauses(world, hand);
+    }
+    if (code == DLOCK_BUSY) {
+        judge_attempts(world, hand);
     }
 }

@@ -16,4 +16,7 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
 /* It asks again. */
 void judge_pace(struct world *world, struct hand *hand, const struct scene *scene, int place);
 
+/* The acquire has ended with this code. It is UNREACHABLE if fail_open has applied. */
+void judge_retries(struct world *world, const struct hand *hand, int code);
+
 #endif /* SIM_RETRIES_H */

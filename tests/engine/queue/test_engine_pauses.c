@@ -106,6 +106,78 @@ TEST(a_wait_is_bounded_by_attempts_by_time_or_by_both)
     }
 }
 
+/* The ghost renews its lease until the call ends, or for `span`. */
+static void ghost_renew(const struct call *call, int64_t lease_ms, int64_t span)
+{
+    int64_t end = the_world.now + span;
+    while (!call->told && the_world.now < end) {
+        ghost_hold(&the_world, "k", lease_ms);
+        run(lease_ms / 3);
+    }
+}
+
+/* How long does the call take to use up its retries? */
+static int64_t retries_last_ms(const dlock_options *options, int64_t lease_ms)
+{
+    int64_t began_at = the_world.now;
+    struct call *call = crowd_acquire(&the_crowd, 0, "k", options);
+    ghost_renew(call, lease_ms, AGES);
+
+    assert_no(call->answer, &call->lock, DLOCK_BUSY);
+    return call->told_at - began_at;
+}
+
+TEST(a_check_at_the_end_of_a_lease_uses_up_no_retry)
+{
+    static const struct {
+        int64_t lease_ms;
+        bool no_queue;
+        int ahead;
+    } cases[] = {
+        {300, false, 0},
+        {300, true, 0},
+        {9, false, 0},
+        {9, true, 0},
+        {90, false, DLOCKI_LONG_LINE + 1},   /* a step-out precedes the last attempt */
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        const dlock_options options = {
+            .retry_count = 3, .retry_delay_ms = 1000, .no_queue = cases[i].no_queue};
+        crowd_begin(1, LATENCY);
+        for (int n = 1; n <= cases[i].ahead; n++) {
+            ghost_line_up(&the_world, "k", n, n);
+        }
+
+        assert_in_range(retries_last_ms(&options, cases[i].lease_ms), 3000, 3000 + SETTLE);
+        scene_end();
+    }
+}
+
+TEST(checks_do_not_shorten_the_jitter)
+{
+    const dlock_options options = {
+        .retry_count = 20, .retry_delay_ms = 1, .retry_jitter_ms = 1000, .no_queue = true};
+    crowd_begin(1, LATENCY);
+
+    assert_in_range(retries_last_ms(&options, 30), 7000, 13000);
+    scene_end();
+}
+
+TEST(a_check_acquires_the_lock_of_a_holder_that_stops_renewing)
+{
+    for (int queues = 0; queues < 2; queues++) {
+        const dlock_options options = {
+            .retry_count = 1, .retry_delay_ms = 10000, .no_queue = !queues};
+        struct call *call = crowd_acquire(crowd_begin(1, LATENCY), 0, "k", &options);
+        ghost_renew(call, 300, 1000);
+
+        crowd_finish(&the_crowd, call);
+        assert_yes(call->answer, &call->lock);
+        assert_in_range(call->told_at - WORLD_START, 1200, 1200 + SETTLE);
+        scene_end();
+    }
+}
+
 TEST(the_last_reply_decides_between_busy_and_unreachable)
 {
     static const char *const errors[] = {SAYS_LATER, SAYS_UNKNOWN};

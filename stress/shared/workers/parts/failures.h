@@ -110,8 +110,8 @@ static void refusal_judge(int code)
     }
 }
 
-/* The call has used up its retries. A lease that ends shortens a pause, and a fault adds commands,
- * so the judge looks only at the share of the calls that are odd. */
+/* The call has used up its retries. Nothing may shorten its pauses. But a fault or the check at a
+ * lease's end adds commands, so for those the judge looks only at the share of odd calls. */
 static void retries_note(const dlock_options *options, const struct precedent *before)
 {
     dlock_stats stats;
@@ -122,8 +122,12 @@ static void retries_note(const dlock_options *options, const struct precedent *b
 
     /* By the library's clock, each pause may be up to a millisecond longer. */
     int64_t pauses_us = options->retry_count * (options->retry_delay_ms - INT64_C(1)) * 1000;
-    bool is_odd = now_us() - before->at < pauses_us || commands < attempts ||
-                  (counts_attempts && commands > attempts);
+    bool is_early = now_us() - before->at < pauses_us;
+    if (is_early) {
+        breach_note(FINDING_GAVE_UP, before->at);
+    }
+
+    bool is_odd = is_early || commands < attempts || (counts_attempts && commands > attempts);
     call_count(me.witness, CALL_EXHAUSTED);
     if (is_odd) {
         call_count(me.witness, CALL_MISCOUNTED);
