@@ -23,6 +23,8 @@
 #include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/sleeper.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/checks/releases.h"
+#include "stress/sim/faults/passwords.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -226,7 +228,8 @@ void judge_client(struct client *client)
             counts->states[state]++;
             hand->state = state;
         }
-        if (hand->options.margin_ms > 0 && lock_valid_until(hand) > 0) {
+        bool delays_release = hand->doing == LEAVING && state == STATE_EXTEND;
+        if (delays_release || (hand->options.margin_ms > 0 && lock_valid_until(hand) > 0)) {
             judge_forgotten(hand);   /* if its validity ends, it is left to expire */
         }
         if (hand->doing != IDLE) {
@@ -349,6 +352,7 @@ static void judge_grant(struct world *world, struct hand *hand)
     if (dlock_is_degraded(hand->lock)) {
         judge_degraded(world, hand);
         judge_named_degraded(world, hand);
+        judge_password_degraded(world, hand);
     }
     if (lock_valid_until(hand) == 0 || hand->asks == ASKS_ADOPTION) {
         return;
@@ -409,6 +413,7 @@ static void judge_duration(struct world *world, const struct hand *hand, bool an
 static void judge_refusal(struct world *world, const struct hand *hand, int code)
 {
     if (code == DLOCK_REFUSED && world->cluster.stands && world->pace_us[FAULT_LITTER] == 0 &&
+        hand->client->refused_until == 0 &&
         !is_true_refusal(hand->client, dlock_why(hand->lock)->text)) {
         find(world, "client %d.%d takes a passing error for a refusal", hand->client->number,
              hand->number);
@@ -456,6 +461,9 @@ void judge_told(struct hand *hand, enum doing was, bool answer)
     if (was != ASKING && !answer) {
         judge_harm_failure(world, hand, why->code);
     }
+    if (was == LEAVING) {
+        judge_release(world, hand, answer ? DLOCK_OK : why->code);
+    }
     if (was == ASKING && answer) {
         judge_grant(world, hand);
     } else if (was == ASKING && hand->asks == ASKS_ONE) {
@@ -474,6 +482,9 @@ void judge_round_call(const struct hand *hand, bool answer)
          answer ? "yes" : "no:", answer && !is_degraded ? "" : why->text);
 
     judge_duration(world, hand, answer);
+    if (is_degraded) {
+        judge_password_degraded(world, hand);
+    }
     if (answer) {
         judge_recovery(hand, DLOCK_OK, is_degraded);
     } else {

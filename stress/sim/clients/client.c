@@ -15,13 +15,15 @@
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/checks/releases.h"
+#include "stress/sim/faults/cut_releases.h"
 #include "stress/sim/world/world.h"
 
 #include <setjmp.h>
 #include <string.h>
 #include <ucontext.h>
 
-enum { STACK_SIZE = 256 * 1024, SLOW_MS = 3000 };
+enum { STACK_SIZE = 256 * 1024, SLOW_MS = 3000, REFUSED_ROUNDS = 4 };
 
 /* Longer than a queue lasts in which nobody asks. With a short lease it would be renewed more often
  * than a life has steps. */
@@ -73,6 +75,7 @@ static dlock_options draw_options(struct hand *hand)
     }
     if (one_in(world, 8)) {   /* one attempt, which is a plain SET without a fence */
         options.no_fence = one_in(world, 2);
+        options.fail_open = world->has_passwords;
         return options;
     }
     if (counts) {
@@ -103,7 +106,7 @@ static dlock_options draw_options(struct hand *hand)
     if (options.auto_renew && one_in(world, 4)) {
         options.max_hold_ms = 3 * options.expiry_ms;
     }
-    options.fail_open = one_in(world, 16);
+    options.fail_open = one_in(world, world->has_passwords ? 2 : 16);
     if (!client->blocks || one_in(world, 2)) {
         options.on_lost = hand_lost;
         options.user = hand;
@@ -163,6 +166,16 @@ static void hand_hold(struct hand *hand)
     job_draw(hand);
 }
 
+/* After a dlock_release_after has failed, the handle still has its lock, and must not be freed. */
+static bool releases_again(const struct hand *hand)
+{
+    int code = dlock_why(hand->lock)->code;
+    if (hand->release.delayed_until > 0) {
+        return code != DLOCK_LOST;
+    }
+    return code == DLOCK_UNREACHABLE && one_in(hand->client->world, 2);
+}
+
 void hand_told(dlock_lock *lock, bool answer, void *user)
 {
     struct hand *hand = (struct hand *)user;
@@ -180,8 +193,7 @@ void hand_told(dlock_lock *lock, bool answer, void *user)
         handle_shuffle(hand);
         return;
     }
-    if (was == LEAVING && !answer && dlock_why(lock)->code == DLOCK_UNREACHABLE &&
-        one_in(world, 2)) {
+    if (was == LEAVING && !answer && releases_again(hand)) {
         hand->doing = HOLDING;   /* the same call may be made again */
         hand->leave_at = 0;
         hand_rest(hand, 0, scale_us / 4);
@@ -363,28 +375,45 @@ static void hand_extend(struct hand *hand)
     }
 }
 
-static void hand_leave(struct hand *hand)
+static void hand_forget(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    tell(world, "client %d.%d: forget", hand->client->number, hand->number);
+    judge_forgotten(hand);
+    if (world->permits != 0 && world->quorum.need == 0 && !world->hot.stands) {
+        adoption_offer(hand);
+    }
+
+    hand->release.is_judged = false;
+    dlock_forget(hand->lock);
+    hand_told(hand->lock, true, hand);
+}
+
+/* A short delay can be over before a lost reply is noticed. */
+static void hand_release_after(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    int64_t delay_ms = between(world, 1, one_in(world, 2) ? 20 : hand->options.expiry_ms);
+    tell(world, "client %d.%d: with a delay of %d", hand->client->number, hand->number,
+         (int)delay_ms);
+    world->counts->delayed_releases++;
+    hand->release.delayed_until = world->now + delay_ms * MS;
+
+    judge_forgotten(hand);
+    hand_told(hand->lock, dlock_release_after(hand->lock, delay_ms), hand);
+}
+
+static void hand_release(struct hand *hand)
 {
     struct world *world = hand->client->world;
     const struct client *client = hand->client;
-    bool may_forget =
-        world->hot.stands ? hot_forgets(hand) : one_in(world, world->permits != 0 ? 6 : 16);
-    if (may_forget && handle_drop(hand)) {
-        hand->doing = IDLE;
-        hand_rest(hand, 0, 2 * hand->options.expiry_ms * MS);
-        return;
-    }
-    hand_begin(hand, LEAVING);
-    coincide(hand);
-    tell(world, "client %d.%d: %s", client->number, hand->number,
-         may_forget ? "forget" : "release");
-    if (may_forget) {
-        judge_forgotten(hand);
-        if (world->permits != 0 && world->quorum.need == 0 && !world->hot.stands) {
-            adoption_offer(hand);
-        }
-        dlock_forget(hand->lock);
-        hand_told(hand->lock, true, hand);
+    tell(world, "client %d.%d: release", client->number, hand->number);
+    release_cut_aim(hand);
+    release_note_call(hand);
+
+    bool may_delay = client->blocks && tests_releases(world) && dlock_is_acquired(hand->lock);
+    if (may_delay && one_in(world, 3)) {
+        hand_release_after(hand);
     } else if (client->blocks) {
         bool released =
             hand->key % 2 == 0 ? dlock_release(hand->lock) : dlock_release_all(hand->lock, 1);
@@ -395,6 +424,26 @@ static void hand_leave(struct hand *hand)
         hand_idle(hand, client->expiry_scale_ms * MS);
     } else if (!dlock_release_start(hand->lock, hand_done, hand)) {
         hand_told(hand->lock, false, hand);
+    }
+}
+
+static void hand_leave(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    bool may_forget =
+        world->hot.stands ? hot_forgets(hand) : one_in(world, world->permits != 0 ? 6 : 16);
+    if (may_forget && handle_drop(hand)) {
+        hand->doing = IDLE;
+        hand_rest(hand, 0, 2 * hand->options.expiry_ms * MS);
+        return;
+    }
+
+    hand_begin(hand, LEAVING);
+    coincide(hand);
+    if (may_forget) {
+        hand_forget(hand);
+    } else {
+        hand_release(hand);
     }
 }
 
@@ -536,6 +585,15 @@ static void client_break(struct client *client)
     hinder(world, client->number, ALL, world->now);
 }
 
+/* Of calls that overlap, only the first may get the refusal. Later rounds meet the backoff. */
+static void refused_rounds_run(struct client *client)
+{
+    for (int i = 0; i < REFUSED_ROUNDS && client->world->now < client->refused_until; i++) {
+        client->rounds.has_threads = true;
+        round_run(client);
+    }
+}
+
 /* It goes away and comes back, or goes home. */
 static void client_leave(struct client *client, bool home)
 {
@@ -553,6 +611,7 @@ static void client_leave(struct client *client, bool home)
     }
     client_rest(client, world->now + pick(world, client->expiry_scale_ms * MS));
     client_open(client);
+    refused_rounds_run(client);
 }
 
 /* When its rounds begin, or the life ends. */

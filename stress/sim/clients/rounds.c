@@ -35,7 +35,8 @@ static bool heals_soon(const struct world *world)
  * about the last fault, which chance alone rarely makes it. */
 static void takeover_aim(struct world *world)
 {
-    bool may_die = world->is_allowed[FAULT_TAKEOVER] && !world->maintenance.is_alone;
+    bool may_die =
+        world->is_allowed[FAULT_TAKEOVER] && !world->maintenance.is_alone && !world->has_passwords;
     if (world->cluster.stands && may_die && heals_soon(world)) {
         world->pace_us[FAULT_TAKEOVER] = world->calm_at;
         int64_t lead_us = between(world, 2 * SECOND, 3 * SECOND);

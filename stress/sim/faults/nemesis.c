@@ -13,6 +13,7 @@
 #include "stress/sim/checks/sleeper.h"
 #include "stress/sim/faults/announced_server.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/faults/passwords.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -40,6 +41,9 @@ static bool has_part(const struct world *world, int fault)
     }
     if (fault == FAULT_LOOKUP) {
         return true;
+    }
+    if (fault == FAULT_PASSWORD) {
+        return false; /* passwords_begin chooses its lives */
     }
     if (fault == FAULT_HANG) {
         return world->service.stands;
@@ -503,6 +507,8 @@ static void strike(struct world *world, int fault)
     world->counts->faults[fault]++;
     if (fault == FAULT_LOOKUP) {
         resolver_strike(world);
+    } else if (fault == FAULT_PASSWORD) {
+        password_strike(world);
     } else if (fault == FAULT_HANG) {
         service_strike(world);
     } else if (fault >= FAULT_STALL) {

@@ -578,9 +578,11 @@ bool trials_run(struct world *world, FILE *out)
     all &= trials_try(world, KIND_SENTINELS, fleet_trials, out);
     all &= trials_try(world, KIND_CLUSTER, cluster_trials, out);
     all &= trials_try(world, KIND_QUORUM_5, quorum_trials, out);
+    all &= trials_try(world, KIND_QUORUM_5, quorum_result_trials, out);
     all &= trials_try(world, KIND_PLAIN, names_trials, out);
     all &= trials_try(world, KIND_SENTINELS, sentinel_names_trials, out);
     all &= trials_try(world, KIND_PLAIN, harm_trials, out);
+    all &= trials_try(world, KIND_PLAIN, result_trials, out);
     all &= trials_try(world, KIND_PLAIN, retry_trials, out);
     all &= trials_try(world, KIND_PLAIN, recovery_trials, out);
     all &= trials_try(world, KIND_SENTINELS, sentinel_recovery_trials, out);

@@ -15,6 +15,8 @@ extern const struct trial sentinel_names_trials[];
 extern const struct trial harm_trials[];
 extern const struct trial tls_trials[];
 extern const struct trial service_trials[];
+extern const struct trial result_trials[];
+extern const struct trial quorum_result_trials[];
 extern const struct trial retry_trials[];
 extern const struct trial recovery_trials[];
 extern const struct trial sentinel_recovery_trials[];

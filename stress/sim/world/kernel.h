@@ -87,6 +87,7 @@ struct order {
     bool has_ticket;
     bool skips_info;                              /* a release after a step-out                */
     bool expires;                                 /* a release by an extend to 0 ms            */
+    bool is_delayed_release;
     double score;                                 /* of an ask's ticket; 0 = a new place       */
     int limit;                                    /* of an ask                                 */
 };

@@ -4,6 +4,7 @@
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/reconnects.h"
 #include "stress/sim/faults/announced_server.h"
+#include "stress/sim/checks/releases.h"
 #include "stress/sim/world/world.h"
 
 #include <errno.h>
@@ -128,6 +129,7 @@ int net_connect(struct client *client, int server, bool counts)
     socket->model.user = socket;
     socket->ends_at = NEVER;
     socket->leaves_at = NEVER;
+    socket->seen_closed_at = NEVER;
     pipe_hold(&socket->up, client->clogged_until[server], world->now);
     pipe_hold(&socket->down, client->clogged_until[server], world->now);
     socket->connects_at =
@@ -155,6 +157,7 @@ static bool names_a_lock(const char *bytes, size_t count)
 long net_send(struct world *world, struct socket *socket, const void *bytes, size_t count)
 {
     session_note_send(world, socket);
+    socket->used_at = world->now;
 
     bool *has_lock_commands = &socket->route.has_lock_commands;
     *has_lock_commands = *has_lock_commands || names_a_lock(bytes, count);
@@ -182,6 +185,7 @@ long net_receive(struct world *world, struct socket *socket, void *bytes, size_t
     count = arrived < count ? arrived : count;
     memcpy(bytes, socket->down.stream.bytes + socket->down.stream.from, count);
     stream_take(&socket->down.stream, count);
+    socket->used_at = world->now;
     session_note_read(world, socket);
     news_read(world, socket, count);
     return (long)count;
@@ -202,6 +206,7 @@ bool net_is_sound(const struct socket *socket)
 void net_leave(struct world *world, struct socket *socket)
 {
     socket->open = false;
+    release_note_disconnect(world, socket);
     judge_harm_close(world, socket);
     pause_for_lookup(&world->clients[socket->client], socket);
     if (socket->is_retired) {

@@ -44,7 +44,9 @@ void quorum_begin(struct world *world, int scale_ms)
         quorum_restart(world, server, -1000 * SECOND);
     }
     rolling_begin(world);
-    while (gone-- > 0 && world->is_allowed[FAULT_MINORITY] && !quorum->only_rolls) {
+
+    bool needs_all = quorum->only_rolls || world->has_passwords;
+    while (gone-- > 0 && world->is_allowed[FAULT_MINORITY] && !needs_all) {
         struct server *server = &world->servers[pick(world, world->server_count)];
         server->gone = one_in(world, 2) ? GONE_REFUSING : GONE_SILENT;
         world->counts->faults[FAULT_MINORITY]++;

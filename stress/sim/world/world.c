@@ -8,6 +8,7 @@
 #include "stress/sim/faults/nemesis.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/server.h"
+#include "stress/sim/faults/passwords.h"
 #include "stress/sim/world/world.h"
 #include "tests/harness/random.h"
 
@@ -187,6 +188,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->patience_us = (CLIENTS * FEW_HANDS * HOLDS_MAX + 4) * longest_us + 5000 * SECOND;
 
     nemesis_begin(world);
+    passwords_begin(world);
     if (world->hot.stands) {
         hot_calm_draw(world);
     }
