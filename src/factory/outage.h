@@ -80,12 +80,11 @@ static bool dlocki_slot_is_moving(const dlocki_record *lock)
 }
 
 /* Does this step end a single attempt with fail_open, for lack of a reply? A cluster that is down
- * counts as silent, because its calls use up their time too. After ASK, the silent node is not the
- * key's master. */
+ * counts as silent, because its calls use up their time too. */
 static bool dlocki_ends_in_silence(const dlocki_record *lock, const dlocki_event *in, int phase)
 {
     return phase == DLOCKI_PHASE_DEGRADED && DLOCKI_ACQUIRES(lock->_phase) &&
-           !dlocki_may_retry(lock) && !lock->_detour.asking &&
+           !dlocki_may_retry(lock) && !dlocki_slot_is_moving(lock) &&
            (in->verdict == NULL || in->verdict->cause == DLOCKI_CAUSE_DOWN);
 }
 

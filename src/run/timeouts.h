@@ -77,6 +77,9 @@ static bool dlocki_was_too_slow(const dlocki_node *node, const dlocki_record *lo
 {
     const dlock_factory *factory = node->factory;
     int64_t span_ms = lock->_deadline - lock->_began_at;
+    if (lock->_began_at < node->link.refused_until) {
+        return false;   /* a refusal has taken some of that time */
+    }
     if (dlocki_was_held_up(lock)) {
         return dlocki_node_is_silent(node, lock, span_ms / 2 + 1);
     }

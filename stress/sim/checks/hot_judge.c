@@ -58,6 +58,9 @@ static void judge_turn(struct world *world, const struct hand *served, const str
 static void note_arrival(struct world *world, const struct order *order)
 {
     struct hand *hand = order->command == COMMAND_ASK ? hand_of(world, order->owner) : NULL;
+    if (hand != NULL && hand->was_served && order->score == 0) {
+        hand->arrival = 0;   /* it has had its turn, and joins the line again at the end */
+    }
     if (hand != NULL && hand->lined_up && hand->arrival == 0) {
         hand->arrival = ++world->hot.arrivals;
     }

@@ -13,9 +13,10 @@ TEST(the_last_attempt_is_not_refused_by_its_own_retired_owner)
 {
     const dlock_options twice = {.expiry_ms = 30000, .retry_count = 1, .retry_delay_ms = 1000};
     struct crowd *crowd = crowd_begin(1, 1);
-    ghost_hold(crowd->world, "k", 500);
+    ghost_hold(crowd->world, "k", 60000);
     struct call *call = crowd_acquire(crowd, 0, "k", &twice);
     crowd_run(crowd, 200);
+    world_delete(crowd->world, "k");
     cut_next_ask(crowd->world);
     crowd_finish(crowd, call);
     assert_yes(call->answer, &call->lock);

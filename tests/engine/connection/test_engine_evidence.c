@@ -75,6 +75,22 @@ TEST(a_refusal_counts_in_the_pause_after_it)
     evidence_end();
 }
 
+TEST(a_refusal_that_ends_just_before_the_deadline_is_no_outage)
+{
+    for (int wait_ms = 100; wait_ms < PAUSE; wait_ms++) {
+        evidence_begin(LATENCY);
+        server_restarts(&the_world);   /* so that the first reply is NOSCRIPT */
+        server_hangs_up_with(SAYS_NO_LOGIN);
+        assert_result(ask_for(0, HURRIED), false, "requires a password");
+
+        the_world.fault_count = 0;
+        struct call *call = ask_for(0, &(dlock_options){.fail_open = true, .wait_ms = wait_ms});
+        crowd_finish(&the_crowd, call);
+        assert_false(dlock_is_degraded(&call->lock));
+        evidence_end();
+    }
+}
+
 TEST(a_refusal_is_read_even_if_a_send_fails_first)
 {
     evidence_begin(LATENCY);
