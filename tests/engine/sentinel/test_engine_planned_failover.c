@@ -124,6 +124,23 @@ TEST(an_extend_in_the_pause_is_repeated_on_the_new_master)
     crowd_close(crowd);
 }
 
+static void failover_begins(struct world *world)
+{
+    (void)world;
+    warn_with(PLANNED);
+}
+
+TEST(a_delayed_release_may_expire_in_the_pause)
+{
+    struct crowd *crowd = begin_in_use();
+    struct call *call = crowd_take(crowd, 0, "k", &try_once);
+    world_fault(crowd->world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = SETTLE;
+    world_at(crowd->world, LATENCY, failover_begins);
+    assert_yes(dlock_release_after(&call->lock, 1500), &call->lock);
+    assert_null(world_find(crowd->world, "k"));
+    crowd_close(crowd);
+}
+
 TEST(an_adoption_in_the_pause_is_repeated)
 {
     struct crowd *crowd = begin_in_use();
