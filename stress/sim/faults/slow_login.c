@@ -34,6 +34,7 @@ void slow_login_apply(struct world *world, struct socket *socket)
     int64_t trip_us = 4 * world->servers[socket->server].latency_us;
     int64_t until = socket->connects_at + least(pod->login_us, LOGIN_MOST_US - trip_us);
     pipe_hold(&socket->up, until, world->now);
+    socket->had_slow_login = true;
     tell(world, "client %d logs in until %lld ms", socket->client, (long long)(until / MS));
 
     if (socket->route.role == ROLE_COMMANDS) {
