@@ -128,7 +128,7 @@ static int dlocki_majority_evidence(const dlocki_record *lock)
     return 2 * outages >= lock->_factory->node_count ? DLOCKI_SAW_TOO_SLOW : DLOCKI_SAW_NOTHING;
 }
 
-/* Without a map, a call goes from node to node of a cluster, and may just have come to a new one. Do
+/* Without a map, a call goes from node to node of a cluster, and may be at a new one. Do
  * most of them show an outage, or owe a reply since before the deadline, while none has replied? */
 static bool dlocki_guides_are_silent(const dlocki_record *lock)
 {

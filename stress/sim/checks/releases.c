@@ -178,7 +178,7 @@ void judge_release(struct world *world, const struct hand *hand, int code)
     /* After its validity, a client cannot know that the parts were a majority all the time. */
     bool may_have_gap = world->quorum.need > 0 && release->safe_until <= release->called_at;
 
-    /* The message of a break can come before the reply to a delayed release, which it has undone. */
+    /* A break's message can come before the reply to a delayed release, which it has undone. */
     bool is_broken_in_delay = hand->ousted && release->delayed_until != 0;
     if (code == DLOCK_OK && lost >= majority) {
         find(world, "client %d.%d was told that it has released lock%d, which it had lost",
