@@ -134,8 +134,11 @@ static bool await_story(struct stage *stage, struct story *story, int fd)
         return false;
     }
 
+    /* A may have reconnected in the background since its story. */
+    bool replaces_victim = story->needs_new_victim || !stage_may_keep_victim(stage);
+
     /* If the old A has ended the timeline meanwhile, the flag stays, and the run is repeated. */
-    if (story->needs_new_victim && timeline->ending == END_COMPLETE) {
+    if (replaces_victim && timeline->ending == END_COMPLETE) {
         worker_kill(&stage->workers[VICTIM]);
         timeline->has_used_victim = false;
     }

@@ -3,7 +3,7 @@
  *
  * A story mostly waits. Only the start of its servers and workers needs a processor, so the starts
  * take turns. The sweep strikes only A, so its runs pass the server and the other workers on.
- * If a start is costly, they pass A on too. */
+ * If a start is costly, they pass A on too, until it reconnects. */
 #ifndef ANY_POOL_H
 #define ANY_POOL_H
 

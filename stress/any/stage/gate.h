@@ -23,6 +23,12 @@ enum trap {
     TRAP_DELAY_REPLY
 };
 
+static inline bool trap_disconnects(enum trap trap)
+{
+    return trap == TRAP_LOSE_REQUEST || trap == TRAP_STRAND_REQUEST || trap == TRAP_LOSE_REPLY ||
+           trap == TRAP_CUT_REPLY;
+}
+
 /* A request that is still under way, although its client's connection has ended. */
 struct stray {
     struct stray *next;
@@ -58,6 +64,8 @@ struct gate {
     const struct process *process;   /* of the worker                             */
     bool is_direct;    /* it had a TCP socket during such a request               */
     int64_t replies;   /* to requests that name the key                           */
+    uint32_t marked_connections;   /* their number at gate_mark_connections       */
+    bool has_new_connection;       /* since then                                  */
 };
 
 /* `path` is the unix socket of the server. A failure ends the timeline. */
@@ -86,6 +94,10 @@ void gate_set_delay(struct gate *gate, int64_t delay);
 /* Ends the client's faults: delivers the requests and replies that were delayed, and closes the
  * connections that have lost bytes. */
 void gate_restore(struct gate *gate);
+
+/* The second is true until either side opens or closes a connection after the first. */
+void gate_mark_connections(struct gate *gate);
+bool gate_has_same_connections(const struct gate *gate);
 
 /* Has a trap delayed a reply? */
 bool gate_delays(const struct gate *gate);

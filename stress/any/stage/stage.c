@@ -124,6 +124,11 @@ bool stage_may_abstain(const struct stage *stage)
     return restarted && stage->timeline->servers > 1;
 }
 
+bool stage_may_keep_victim(const struct stage *stage)
+{
+    return stage->subject->is_costly && gate_has_same_connections(&stage->workers[VICTIM].gates[0]);
+}
+
 /* A clock that was set back makes leases last longer. A worker whose clock is ahead may sleep
  * longer, because the kernel compares its deadlines with the true time. */
 static int64_t extra_patience(const struct stage *stage)
@@ -247,6 +252,7 @@ static bool warm_up(struct stage *stage, struct worker *worker)
                             "use those in REDIS_URLS",
                             worker_letter(worker->index), used, servers);
     }
+    gate_mark_connections(&worker->gates[0]);   /* a quorum keeps no workers */
     stage->subject->known = true;
     stage->subject->uses_redis = used > 0;
     strcpy(stage->subject->title, worker->title);

@@ -56,6 +56,10 @@ bool stage_pause(struct stage *stage, int64_t span);
 /* Has a server of a quorum restarted? A library may then refuse to use it for some time. */
 bool stage_may_abstain(const struct stage *stage);
 
+/* May A serve another story? Not after a reconnect, which a client may also choose by itself, after
+ * a timeout or an error: a process's first reconnect can have a bug that later ones lack. */
+bool stage_may_keep_victim(const struct stage *stage);
+
 typedef bool stage_goal(const struct stage *stage, const struct worker *worker);
 
 /* Runs until the goal is reached. Returns false if the timeline ends, or if the worker has waited
