@@ -218,6 +218,7 @@ static void json_gaps(FILE *out, const struct report *report)
     fprintf(out, "\"signals_missed\": %s,\n", report->signals_missed ? "true" : "false");
     fprintf(out, "\"uses_notifications\": %s,\n", report->uses_notifications ? "true" : "false");
     fprintf(out, "\"still_waited\": %d,\n", report->still_waited);
+    fprintf(out, "\"kept_worker\": %d,\n", report->kept_worker);
     fprintf(out, "\"left_out\": {\"scenarios\": %d, \"situations\": %d, \"runs\": %d},\n",
             left_out[UNIT_SCENARIO], left_out[UNIT_SITUATION], left_out[UNIT_RUN]);
 }
@@ -478,6 +479,7 @@ void report_add(struct report *report, const struct run *run)
     count_skipped(report, run);
     report->uses_notifications |= run->timeline.uses_notifications;
     report->still_waited += run->timeline.still_waited;
+    report->kept_worker += run->timeline.has_used_victim;
     for (int rule = 0; rule < RULES; rule++) {
         report->found[rule] += run->ruling.breaches[rule].event != NULL;
     }
@@ -536,6 +538,10 @@ static void print_gaps(FILE *out, const struct report *report)
     if (report->still_waited > 0) {
         fprintf(out, "; %d %s tested nothing, because the client still waited",
                 report->still_waited, report->still_waited == 1 ? "outage" : "outages");
+    }
+    if (report->kept_worker > 0) {
+        fprintf(out, "; %d %s tested a kept worker (--new-worker turns that off)",
+                report->kept_worker, report->kept_worker == 1 ? "run" : "runs");
     }
 
     const char *separator = "; --skip left out";

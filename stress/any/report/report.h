@@ -60,6 +60,7 @@ struct report {
     bool signals_missed;           /* in any run                                */
     bool uses_notifications;       /* in any run                                */
     int still_waited;              /* runs whose outage has tested nothing      */
+    int kept_worker;               /* runs whose A had served earlier runs      */
     char why_early[3 * TEXT_MAX];  /* empty unless the test has ended early     */
     char *last_timeline;           /* of the run that has ended it, or NULL     */
     FILE *json;                    /* or NULL                                   */

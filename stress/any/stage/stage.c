@@ -126,7 +126,8 @@ bool stage_may_abstain(const struct stage *stage)
 
 bool stage_may_keep_victim(const struct stage *stage)
 {
-    return stage->subject->is_costly && gate_has_same_connections(&stage->workers[VICTIM].gates[0]);
+    bool is_wanted = stage->subject->is_costly && !stage->subject->needs_new_victims;
+    return is_wanted && gate_has_same_connections(&stage->workers[VICTIM].gates[0]);
 }
 
 /* A clock that was set back makes leases last longer. A worker whose clock is ahead may sleep

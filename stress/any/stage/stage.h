@@ -17,6 +17,7 @@ struct subject {
     int64_t patience;       /* how long a worker may wait for a free lock, beyond two leases */
     int64_t probe;          /* how long a worker is watched while it must wait               */
     int64_t first_lease;    /* of each scenario; a repetition has a longer one               */
+    bool needs_new_victims; /* in every run, however costly that is                          */
     bool known;             /* a worker has run, and has filled in the rest                  */
     bool uses_redis;
     bool is_costly;         /* a worker's start takes much processor time                    */
