@@ -36,6 +36,8 @@ struct sweep {
     struct target targets[TARGETS_MAX];
     int target_count;
     struct coverage coverage;
+    int open_surveys;   /* runs that the first plan still waits for */
+    int open_paths;     /* runs that may still show new requests after a fault */
     bool has_begun;
     bool renews;      /* the lock does so by itself */
     bool is_broken;   /* a run could not be planned */
