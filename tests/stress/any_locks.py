@@ -16,12 +16,21 @@ DELETE = "redis.call('DEL', KEYS[1])"
 EXPIRE = "redis.call('PEXPIRE', KEYS[1], %d)"
 
 
+def connect():
+    connection = socket.socket()
+    connection.connect(("127.0.0.1", PORT))
+    return connection
+
+
 def redis(*words):
+    with connect() as connection:
+        return call(connection, *words)
+
+
+def call(connection, *words):
     """Returns the reply as a text, or None for nil, 0 and an empty list."""
-    with socket.socket() as connection:
-        connection.connect(("127.0.0.1", PORT))
-        connection.sendall(" ".join(f'"{word}"' for word in words).encode() + b"\r\n")
-        reply = connection.recv(4096).decode()
+    connection.sendall(" ".join(f'"{word}"' for word in words).encode() + b"\r\n")
+    reply = connection.recv(4096).decode()
     if reply.startswith("-") or not reply.endswith("\r\n"):
         raise OSError(" ".join(reply.split()) or "no reply")  # an answer must be one line
     last_line = reply.splitlines()[-1]
@@ -348,27 +357,50 @@ class LeaksAfterTimeout(LeaksItsCount):
 
 
 class WearsOut(Plain):
-    """Its start is costly until the folder of the second argument exists. A process that meets
-    faults in two runs notes that there, and exits."""
+    """It has one connection, which it replaces after READONLY. It exits if it meets OOM in two
+    runs. Its notes are in the folder of the second argument."""
 
-    struck_keys = set()
+    connection = None
+    key_of_hang_up = None
+    keys_of_oom = set()
 
     @classmethod
     def start(cls):
-        while time.process_time() < 0.5 and not os.path.exists(sys.argv[2]):
+        # The test measures a start only in its first run.
+        while time.process_time() < 0.35 and not os.path.exists(sys.argv[2]):
             pass
+
+    def note(self, name):
+        os.makedirs(f"{sys.argv[2]}/{name}", exist_ok=True)
+
+    def send(self, *words):
+        WearsOut.connection = self.connection or connect()
+        try:
+            return call(self.connection, *words)
+        except OSError as error:
+            self.on_error(str(error).split()[0])
+            raise
+
+    def on_error(self, code):
+        if code == "-READONLY":
+            self.connection.close()
+            WearsOut.connection, WearsOut.key_of_hang_up = None, self.key
+            self.note("hung-up")
+        if code == "-OOM":
+            self.keys_of_oom.add(self.key)
+        if len(self.keys_of_oom) > 1:
+            self.note("worn")
+            sys.exit(1)
+
+    def if_owner(self, command):
+        return self.send("EVAL", IF_OWNER % command, 1, self.key, self.owner)
 
     def store(self):
         if self.key.startswith("key"):
-            os.makedirs(sys.argv[2], exist_ok=True)
-        try:
-            return super().store()
-        except OSError:
-            self.struck_keys.add(self.key)
-            if len(self.struck_keys) > 1:
-                os.makedirs(f"{sys.argv[2]}/worn", exist_ok=True)
-                sys.exit(1)
-            raise
+            self.note("started")
+        if self.key_of_hang_up not in (None, self.key):
+            self.note("kept-after-hang-up")
+        return self.send("SET", self.key, self.owner, "NX", "PX", self.lease_ms)
 
 
 class RenewsWhenChecked(Plain):
