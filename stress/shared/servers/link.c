@@ -2,10 +2,14 @@
 #define _GNU_SOURCE   /* memmem */
 #define DLOCK_TLS
 #define DLOCK_IMPLEMENTATION
-#include "stress/shared/servers/detour.h"
-#define connect(fd, address, length) detour_connect(fd, address, length)
+#include "stress/shared/servers/tap.h"
+#define connect(fd, address, length) tap_connect(fd, address, length)
+#define send(fd, bytes, count, flags) tap_send(fd, bytes, count, flags)
+#define recv(fd, bytes, count, flags) tap_recv(fd, bytes, count, flags)
 #include "dlock.h"
 #undef connect
+#undef send
+#undef recv
 
 #include "stress/shared/servers/link.h"
 #include "stress/shared/servers/tunnel.h"
