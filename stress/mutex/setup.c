@@ -9,7 +9,7 @@
 #include "stress/shared/program/program.h"
 #include "stress/shared/program/summary.h"
 #include "stress/shared/servers/link.h"
-#include "stress/shared/workers/companions.h"
+#include "stress/shared/workers/drills.h"
 #include "stress/shared/workers/counter.h"
 #include "stress/shared/workers/sweep.h"
 #include "tests/harness/servers/servers.h"
@@ -332,6 +332,8 @@ bool prepare(void)
     run.work.hold_us = settings.hold_us;
     run.work.traits = traits_of_servers() | traits_of_locks() | (settings.tls ? TRAIT_TLS : 0);
     run.work.mixed = !settings.demo;
+    run.work.has_drills =
+        run.work.mixed && (run.faults[FAULT_LOSE_ACQUIRE] || run.faults[FAULT_LOSE_RELEASE]);
     run.work.plain = settings.demo;
     run.work.seed = (uint64_t)settings.seed;
     if (settings.url != NULL) {
@@ -374,7 +376,7 @@ static void remove_keys(const char *url)
     dlock_config config = {.command_timeout_ms = REMOVE_MS, .prefix = ""};
     dlock_factory *factory = dlock_open(url, &config, &error);
     bool good = factory != NULL;
-    for (int key = -1; key <= companions_key(&run.work); key++) {   /* with the partner keys */
+    for (int key = -1; key <= drills_last_key(&run.work); key++) {   /* with the partner keys */
         char name[WORKER_KEY_MAX];
         char whole[LINK_KEY_MAX];
         worker_key(&run.work, key, name);

@@ -84,11 +84,32 @@ enum manner {
     X(OVERSLEPT, "overslept", "acquires whose loop was blocked for a lease, on purpose") \
     X(WATCHED, "with_on_lost", "acquires with on_lost") \
     X(ON_LOST, "on_lost", "calls of on_lost") \
-    X(THREAD, "thread_acquires", "acquires by further threads on a factory")
+    X(THREAD, "thread_acquires", "acquires by further threads on a factory") \
+    X(DRILL, "cut_off", "calls were cut off from all servers, on purpose")
 
 #define CALL(name, text, means) CALL_##name,
 enum call_kind { CALLS(CALL) CALL_KINDS };
 #undef CALL
+
+/* The calls on a handle, blocking or not. VERB_ name, and what it is. */
+#define VERBS(X) \
+    X(NONE, "no call") \
+    X(ACQUIRE, "an acquire") \
+    X(BATCH, "dlock_acquire_all()") \
+    X(ADOPT, "dlock_adopt()") \
+    X(EXTEND, "an extend or a job's call") \
+    X(RELEASE, "a release") \
+    X(UNAWAITED, "a release without a callback") \
+    X(RELEASE_AFTER, "dlock_release_after()") \
+    X(FORGET, "dlock_forget()") \
+    X(INSPECT, "an inspect") \
+    X(CLOSE, "dlock_close()")
+
+#define VERB(name, means) VERB_##name,
+enum verb { VERBS(VERB) VERB_COUNT };
+#undef VERB
+
+enum { CODE_PENDING = -1 };   /* in place of a dlock_code: the call has not ended */
 
 /* A call that ends this long after its limit or its cancel was not merely kept from running. */
 enum { OVERDUE_US = 3000000 };
@@ -97,10 +118,10 @@ struct note {
     int64_t at;       /* microseconds; WROTE, FENCED, GUARDED: before the write */
     int64_t until;    /* ENTERED, RENEWED, SHORTENED, CLASH; for a write: after it */
     uint64_t fence;   /* ENTERED, WROTE, FENCED, OLD_FENCE */
-    uint64_t before;  /* WROTE, FENCED, GUARDED, OLD_FENCE */
+    uint64_t before;  /* WROTE, FENCED, GUARDED, OLD_FENCE; BREACH: enum verb */
     uint64_t after;   /* WROTE, FENCED, GUARDED, OVERLONG */
     int32_t code;     /* enum dlock_code: REFUSED, LEFT; see enum note_kind for others */
-    int32_t other;    /* CLASH */
+    int32_t other;    /* CLASH; BREACH: the code of that verb's call */
     int16_t kind;
     int16_t key;      /* DIED: -1 */
     int16_t holders;  /* ENTERED: options.holders; 0 = alone */

@@ -178,7 +178,7 @@ static bool reader_note(struct reader *reader, const struct note *note)
         return false;
     }
     if (note->kind == NOTE_BREACH) {   /* see hear_breaches */
-        return note->code < FINDING_COUNT;
+        return note->code < FINDING_COUNT && note->before < VERB_COUNT;
     }
     if (note->kind == NOTE_ASKED) {
         reader_ask(reader, note);

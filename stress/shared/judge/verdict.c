@@ -324,6 +324,19 @@ static bool print_tally(FILE *out, const uint64_t *calls, int kind)
     }
 }
 
+static void print_call(FILE *out, const struct finding *finding)
+{
+#define VERB(name, means) means,
+    static const char *const verbs[] = {VERBS(VERB)};
+#undef VERB
+    if (finding->code == CODE_PENDING) {
+        (void)fprintf(out, ", during %s", verbs[finding->verb]);
+    } else {
+        const char *code = code_name(finding->code);
+        (void)fprintf(out, ", %s gave %s", verbs[finding->verb], code != NULL ? code : "no code");
+    }
+}
+
 /* The first few, by the time since the run began. */
 static void print_examples(FILE *out, const struct verdict *verdict, int kind)
 {
@@ -345,6 +358,9 @@ static void print_examples(FILE *out, const struct verdict *verdict, int kind)
         }
         if (finding->other >= 0) {
             fprintf(out, " and %d", finding->other);
+        }
+        if (finding->verb != VERB_NONE) {
+            print_call(out, finding);
         }
         char numbers[VERDICT_LINE_MAX];
         if (finding_numbers(finding, numbers, sizeof numbers)) {

@@ -13,6 +13,8 @@
     X(OVERLAP, "overlaps", "two processes held the lock at the same time", true) \
     X(INSIDE, "inside", "a late grant overlapped another holder", true) \
     X(CLASH, "clashes", "a holder saw another valid holder", true) \
+    X(CALL_CLASH, "call_clashes", "during a call, a handle claimed another holder's lock", true) \
+    X(FALSE_HOLD, "false_holds", "a handle claimed a lock or a lease that it did not have", true) \
     X(CROWDED, "crowded", "more holders than the limit", true) \
     X(SEAT_TWICE, "seats_twice", "two holders on one seat", true) \
     X(WRONG_SEAT, "wrong_seats", "a seat outside the limit", true) \
@@ -39,6 +41,8 @@
     X(OVERDUE, "overdue", "calls ended too long after their limit or cancel", true) \
     X(RETRIES, "wrong_retries", "retries had the wrong number or too short pauses", true) \
     X(GAVE_UP, "gave_up", "an acquire gave up although it had retries and time left", true) \
+    X(RESULT, "wrong_results", "a call had a result that no server can have given", true) \
+    X(FALSE_OUTAGE, "false_outages", "an acquire was UNREACHABLE on a working server", true) \
     X(UNRENEWED, "unrenewed", "no event loop renewed a lock", true) \
     X(CALLBACK, "wrong_callbacks", "a callback ran twice, too late, or not at all", true) \
     X(STALE_GRANT, "stale_grants", "a callback reported a grant whose lease was over", true) \
@@ -108,6 +112,8 @@ struct finding {
     int process;    /* whom it happened to; -1: nobody */
     int other;      /* who did it; -1: nobody     */
     int change;     /* EXCUSED: the observed change that explains it, from 1; 0 = none */
+    int verb;       /* enum verb: the call that broke the rule */
+    int code;       /* of that call, or CODE_PENDING */
 };
 
 enum {

@@ -10,14 +10,25 @@ static struct {
     struct note notes[KEPT_MAX];
 } kept = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
-void breach_note_at(int finding, int64_t since, int64_t at)
+static void keep(struct note note)
 {
+    note.kind = NOTE_BREACH;
     pthread_mutex_lock(&kept.mutex);
     if (kept.count < KEPT_MAX) {
-        kept.notes[kept.count++] =
-            (struct note){.kind = NOTE_BREACH, .code = finding, .at = at, .until = since};
+        kept.notes[kept.count++] = note;
     }
     pthread_mutex_unlock(&kept.mutex);
+}
+
+void breach_note_at(int finding, int64_t since, int64_t at)
+{
+    keep((struct note){.code = finding, .at = at, .until = since});
+}
+
+void breach_note_call(int finding, int64_t since, enum verb verb, int code)
+{
+    keep((struct note){
+        .code = finding, .at = now_us(), .until = since, .before = verb, .other = code});
 }
 
 void breach_note(int finding, int64_t since)

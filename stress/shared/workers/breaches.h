@@ -12,6 +12,9 @@ void breach_note(int finding, int64_t since);
 /* The same for something that happened earlier. */
 void breach_note_at(int finding, int64_t since, int64_t at);
 
+/* The same for a call that has ended with this code, or is CODE_PENDING. */
+void breach_note_call(int finding, int64_t since, enum verb verb, int code);
+
 /* Moves them to the tape, as notes about this key. */
 void breaches_write(struct tape *tape, int key);
 

@@ -40,6 +40,7 @@ struct witness {
     _Atomic int64_t suspect_since;  /* only a loss after this excuses the latest suspicion */
     _Atomic bool was_mute;          /* dlock has reported that waiters get no notifications */
     _Atomic bool has_handed_over;   /* a waiter was served from the queue */
+    _Atomic uint64_t next_drill;    /* see drills.h */
     _Atomic int64_t quickest_us[KEYS_MAX];   /* of the successful acquires; 0 = there was none */
     struct place places[PROCESSES_MAX];
     _Atomic int64_t inside[ROWS][PROCESSES_MAX];   /* a packed presence; 0 = not inside */

@@ -2,6 +2,7 @@
 #include "stress/shared/workers/worker.h"
 
 #include "stress/shared/program/program.h"
+#include "stress/shared/workers/drills.h"
 #include "stress/shared/workers/parts/holding.h"
 #include "stress/shared/workers/parts/oversleep.h"
 
@@ -113,7 +114,7 @@ static void one_round(dlock_factory *factory)
         show_until(0);
         give_back();
         if (manner == MANNER_BATCH) {
-            (void)dlock_release(&locks[1]);
+            release_unjudged(&locks[1]);
         }
     }
     if (oversleep_is_due()) {
@@ -159,6 +160,15 @@ static enum style style_of(const struct work *work, int self)
     return work->mixed ? styles[(size_t)self % (sizeof styles / sizeof *styles)] : STYLE_BLOCKING;
 }
 
+static bool threads_start(void)
+{
+    if (me.style == STYLE_THREADS) {
+        return companions_start(me.work, me.self, me.factory, me.random);
+    }
+    bool runs_drills = me.work->has_drills && me.self == 0;
+    return !runs_drills || drills_start(me.work);
+}
+
 int worker_run(const struct work *work, int self, uint64_t birth)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
@@ -177,8 +187,7 @@ int worker_run(const struct work *work, int self, uint64_t birth)
     }
 
     dlock_factory *factory = open_factory();
-    if (factory != NULL && me.style == STYLE_THREADS &&
-        !companions_start(work, self, factory, me.random)) {
+    if (factory != NULL && !threads_start()) {
         complain("no thread can be started");
         return 1;
     }
@@ -197,6 +206,7 @@ int worker_run(const struct work *work, int self, uint64_t birth)
         return 1;
     }
     companions_stop();
+    drills_stop();
     close_factory(factory);
     breaches_write(me.tape, me.key);
     return 0;

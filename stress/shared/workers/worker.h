@@ -25,6 +25,7 @@ struct work {
     bool renews;
     bool mixed;           /* leases and holds vary, and are checked against the servers */
     bool one_server;      /* `counter_url` cannot lead to a former master */
+    bool has_drills;      /* the first process also runs those of drills.h */
     bool anew;            /* each asking is the first of a factory */
     bool any_certificate; /* the proxy checks those of the servers, and presents its own */
     int64_t wait_ms;      /* 0 = as long as it takes */
@@ -35,8 +36,8 @@ struct work {
 
 enum { WORKER_KEY_MAX = 64 };
 
-/* The name of a key on the server. -1 and `keys` are the partner keys of batches, and the next one
- * is that of companions.h. */
+/* The name of a key on the server. -1 and `keys` are the partner keys of batches, and the next ones
+ * are those of companions.h and drills.h. */
 void worker_key(const struct work *work, int key, char name[WORKER_KEY_MAX]);
 
 /* The work's traits, and those that the workers have found out so far. */

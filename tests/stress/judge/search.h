@@ -5,7 +5,7 @@
 #include "tests/stress/judge/chance.h"
 #include "tests/stress/paper.h"
 
-struct call {
+struct act {
     int64_t earliest;
     int64_t latest;
     int64_t end;
@@ -14,7 +14,7 @@ struct call {
 
 /* Is there an order of these calls in which each is granted in its time when nobody holds it, and
  * is held to its end? With `fences`: one in which these grow. */
-static bool some_order(const struct call *calls, int count, unsigned done, int64_t now,
+static bool some_order(const struct act *calls, int count, unsigned done, int64_t now,
                        uint64_t fence, bool fences)
 {
     if (done == (1U << count) - 1) {
@@ -34,7 +34,7 @@ static bool some_order(const struct call *calls, int count, unsigned done, int64
 }
 
 /* Times are few, so that calls touch and coincide; about half of the histories are good. */
-static void random_calls(struct call *calls, int count, int64_t times)
+static void random_calls(struct act *calls, int count, int64_t times)
 {
     int64_t unit = EXPIRY / 8;
     clear(count, 1);
@@ -45,7 +45,7 @@ static void random_calls(struct call *calls, int count, int64_t times)
         int64_t leaving = entered + below(times / 3);
         bool ours = below(2) == 0;
         bool known = below(6) != 0;   /* the validity could be read before it ended */
-        struct call *call = &calls[i];
+        struct act *call = &calls[i];
         call->fence = 1 + (uint64_t)below(2 * count);
         call->earliest = known && asked < until - 8 ? until - 8 : asked;
         call->earliest = call->earliest < entered ? call->earliest : entered;
@@ -61,7 +61,7 @@ TEST(test_the_sweeps_decide_what_a_search_decides)
     enum { ROUNDS = 60000 };
     int counts[3] = {0};
     for (int round = 0; round < ROUNDS; round++) {
-        struct call calls[PROCESSES];
+        struct act calls[PROCESSES];
         int count = 2 + (int)below(5);
         uint64_t used = seed;
         random_calls(calls, count, 4 + below(12 * count));

@@ -110,6 +110,16 @@ static void refusal_judge(int code)
     }
 }
 
+/* An acquire has failed on time, and its process has seen no sign of an outage. A late confirmation
+ * of a grant gives UNREACHABLE too, but takes over half of the lease. */
+static void smooth_failure_judge(void)
+{
+    bool is_prompt = now_us() - me.round_at < me.options.expiry_ms * 500;
+    if (dlock_why(lock)->code == DLOCK_UNREACHABLE && is_prompt && me.work->mixed) {
+        breach_note(FINDING_FALSE_OUTAGE, me.round_at);
+    }
+}
+
 /* The call has used up its retries. Nothing may shorten its pauses. But a fault or the check at a
  * lease's end adds commands, so for those the judge looks only at the share of odd calls. */
 static void retries_note(const dlock_options *options, const struct precedent *before)

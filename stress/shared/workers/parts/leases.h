@@ -65,7 +65,8 @@ static bool extend(void)
 {
     int64_t expiry_ms = straggles() || random_below(2) == 0 ? 0 : draw_lease();
     int64_t promised = announce_lease(expiry_ms != 0 ? expiry_ms : me.options.expiry_ms);
-    bool extended = call_extend(expiry_ms);
+    round_call_begin(VERB_EXTEND);
+    bool extended = call_end(call_extend(expiry_ms));
     watch_note_result(extended);
     cancel_judge_holder(extended);
     if (extended && promised > me.promised) {
@@ -76,6 +77,14 @@ static bool extend(void)
 
 /* ------------------------------------------------------------------------------------- adopting */
 
+static void forget(void)
+{
+    round_call_begin(VERB_FORGET);
+    dlock_forget(lock);
+    (void)call_end(true);
+    me.has_handle = false;
+}
+
 /* The process passes the lock to itself, with another lease. The new handle may release the lock
  * when its own validity ends, so the claim on a longer one is given up first. */
 static bool adopt(void)
@@ -85,8 +94,7 @@ static bool adopt(void)
     shorten_claim(promised);
 
     /* If the validity has ended, the old handle's release may be on its way. */
-    dlock_forget(lock);
-    me.has_handle = false;
+    forget();
     watch_end(me.until);
     if (now_us() >= me.until) {
         return false;
@@ -94,7 +102,8 @@ static bool adopt(void)
 
     struct attempt attempt;
     attempt_begin(&attempt, me.factory, 0);
-    me.has_handle = dlock_adopt(me.factory, lock, me.name, me.owner, &me.options);
+    round_call_begin(VERB_ADOPT);
+    me.has_handle = call_end(dlock_adopt(me.factory, lock, me.name, me.owner, &me.options));
     count_asked(own_share(attempt_end(&attempt, me.factory, lock)));
     if (!me.has_handle) {
         audit();
@@ -111,7 +120,8 @@ static void release_after(int64_t delay_ms)
 {
     int64_t promised = announce_lease(delay_ms);
     shorten_claim(promised);
-    if (!dlock_release_after(lock, delay_ms)) {
+    round_call_begin(VERB_RELEASE_AFTER);
+    if (!call_end(dlock_release_after(lock, delay_ms))) {
         watch_note_result(false);
         me.leased_at = now_us();
         if (still_inside()) {
@@ -140,8 +150,7 @@ static void leave_to_expire(void)
 {
     bool expires_soon = me.lease_ms <= EXPIRING_MAX_MS;
     if (expires_soon && random_below(FORGET_ONE_IN) == 0) {
-        dlock_forget(lock);
-        me.has_handle = false;
+        forget();
         return;
     }
 

@@ -54,6 +54,7 @@ static void on_done(dlock_lock *handle, bool answer, void *user)
         breach_note(FINDING_CALLBACK, me.round_at);
         return;
     }
+    call_look();
     started.is_done = true;
     started.answer = answer;
 }
@@ -76,6 +77,7 @@ static bool await_done_with(void (*before_turn)(void))
             return dlock_is_acquired(lock);
         }
 
+        call_look();
         int64_t gives_up_at = now_us() + 2 * OVERDUE_US;
         if (loop_is_due(gives_up_at) || now_us() >= gives_up_at) {
             if (before_turn != NULL) {

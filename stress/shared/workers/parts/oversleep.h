@@ -40,14 +40,14 @@ static void loop_block(const char *name, int64_t span_us)
 static void late_result_judge(int64_t lease_us)
 {
     int64_t woke_at = now_us();
-    if (!await_done()) {
+    if (!call_end(await_done())) {
         return;
     }
 
     if (!dlock_is_acquired(lock) && now_us() < woke_at + lease_us / 2) {
         breach_note(FINDING_STALE_GRANT, woke_at);
     }
-    (void)dlock_release(lock);
+    release_unjudged(lock);
 }
 
 static uint64_t acquires_ended(void)
@@ -67,10 +67,13 @@ static void oversleep(void)
     const dlock_options options = {.expiry_ms = lease_ms};
     uint64_t ended_before = acquires_ended();
 
+    call_begin((struct call){.verb = VERB_ACQUIRE, .handle = lock});
     if (dlock_acquire_start(me.factory, lock, name, &options, on_done, start_next())) {
         loop_block(name, lease_ms * 1000 + ROUNDED_US);
         late_result_judge(lease_ms * 1000);
         call_count(me.witness, CALL_OVERSLEPT);
+    } else {
+        (void)call_end(false);
     }
     count_asked(acquires_ended() - ended_before);
 }
