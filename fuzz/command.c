@@ -24,6 +24,7 @@
 #include "fuzz/command/files.h"
 #include "fuzz/command/records.h"
 #include "fuzz/command/shown.h"
+#include "fuzz/shared/edges.h"
 #include "fuzz/shared/quarantine.h"
 
 #define SECRET "s3cr3t"
@@ -523,6 +524,12 @@ static void any_case(void)
     capture_begin(&world.out);
     capture_begin(&world.err);
     DICE_AMONG(cases)();
+}
+
+size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned seed)
+{
+    struct edges_text text = {EDGES_TEXT, data, size};
+    return edges_mutate(&text, most, seed) ? text.size : LLVMFuzzerMutate(data, size, most);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

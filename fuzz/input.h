@@ -39,6 +39,9 @@ static inline __attribute__((noreturn)) void fuzz_fail(const char *file, int lin
 extern "C" {
 #endif
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* For a target's own LLVMFuzzerCustomMutator. Only libFuzzer has it, and calls that. */
+__attribute__((weak)) size_t LLVMFuzzerMutate(uint8_t *data, size_t size, size_t most);
 #ifdef __cplusplus
 }
 #endif

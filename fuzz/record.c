@@ -414,7 +414,7 @@ static void seed_wire(int kind, bool fenced, const char *bytes, size_t count)
 }
 
 /* What one side said: to the library, and into the seeds. */
-static void real_side_says(struct socket *socket)
+static void real_side_says(const struct world *world, struct socket *socket)
 {
     char bytes[16384];
     size_t count = 0;
@@ -440,7 +440,7 @@ static void real_side_says(struct socket *socket)
                 &socket->commands[(socket->first + socket->answered) % COMMANDS];
             seed_wire(sent->kind, sent->fenced, bytes, count);
         }
-        server_raw(socket, &raw);
+        server_raw(world, socket, &raw);
     }
 }
 
@@ -450,8 +450,8 @@ static void real_says(struct world *world, struct fuzz_input *input)
     fwrite(said, 1, (size_t)(input->at - 1 - said), seed);
     real_order(orders[fuzz_byte(input) % (sizeof orders / sizeof *orders)]);
     said = input->at;
-    real_side_says(world_side(world, false));
-    real_side_says(world_side(world, true));
+    real_side_says(world, world_side(world, false));
+    real_side_says(world, world_side(world, true));
 }
 
 static void conversation_record(const struct conversation *conversation)

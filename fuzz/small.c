@@ -7,6 +7,7 @@
 #define DLOCK_STATIC   /* so that the compiler can skip most of the library */
 #endif
 #define DLOCKI_TOOL   /* for fuzz/small/clients.h */
+#include "fuzz/shared/edges.h"
 #include "fuzz/shared/quarantine.h"
 #include "fuzz/small/clients.h"
 #include "fuzz/small/cluster.h"
@@ -62,6 +63,12 @@ static void texts_try(const struct parser *parser, struct fuzz_input input)
         free(text);
     }
     free((void *)all.at);
+}
+
+size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned seed)
+{
+    struct edges_text text = {EDGES_TEXT, data, size};
+    return edges_mutate(&text, most, seed) ? text.size : LLVMFuzzerMutate(data, size, most);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -13,6 +13,7 @@
 #include "fuzz/wire/late_model.h"
 #include "fuzz/wire/listing_model.h"
 #include "fuzz/wire/pieces.h"
+#include "fuzz/shared/edges.h"
 #include "fuzz/shared/quarantine.h"
 #include "fuzz/wire/retype.h"
 #include "fuzz/wire/scenes.h"
@@ -528,6 +529,14 @@ static bool is_pieces(const uint8_t *data, size_t size)
            (data[1] == '=' || data[1] == '-');
 }
 
+static enum edges_form form_of(const uint8_t *data, size_t size)
+{
+    if (size == 0 || fuzz_wire_modes[data[0] % FUZZ_WIRE_MODES] != FUZZ_WIRE_DIALOGUE) {
+        return EDGES_RESP;
+    }
+    return is_pieces(data, size) ? EDGES_TEXT : EDGES_DIALOGUE;
+}
+
 /* Cutting a text at each byte would take most of a run, so few mutations ask for it. */
 size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned seed)
 {
@@ -538,7 +547,8 @@ size_t LLVMFuzzerCustomMutator(uint8_t *data, size_t size, size_t most, unsigned
         return retype(data, size, seed / 8);
     }
 
-    size = LLVMFuzzerMutate(data, size, most);
+    struct edges_text text = {form_of(data, size), data, size};
+    size = edges_mutate(&text, most, seed) ? text.size : LLVMFuzzerMutate(data, size, most);
     if (is_pieces(data, size)) {
         data[1] = seed % 32 == 0 ? '=' : '-';
     }

@@ -3,6 +3,9 @@
 #define FUZZ_SESSION_SERVER_H
 
 #include "fuzz/session/world.h"
+#include "fuzz/shared/edges.h"
+
+enum { SERVER_REPLY_MAX = 256 };
 
 /* The connection of the commands, or the inbox, that came last before `fd`; NULL: there is none. */
 static FUZZ_PLAIN struct socket *world_newest(struct world *world, bool inbox, int fd)
@@ -35,6 +38,21 @@ static inline void server_say(struct socket *socket, const char *bytes, size_t c
     }
 }
 
+/* Sends a reply, with the edge that a step Z has asked for. */
+static inline void server_send(const struct world *world, struct socket *socket, const char *bytes,
+                               size_t count)
+{
+    uint8_t copy[SERVER_REPLY_MAX + EDGES_GROWTH];
+    FUZZ_CHECK(count <= SERVER_REPLY_MAX);
+    memcpy(copy, bytes, count);
+
+    struct edges_text text = {EDGES_RESP, copy, count};
+    if (world->edge.is_due) {
+        (void)edges_change(&text, world->edge.which, world->edge.value);
+    }
+    server_say(socket, (const char *)copy, text.size);
+}
+
 static inline void server_error(struct socket *socket, unsigned which)
 {
     static const char *const errors[] = {
@@ -61,7 +79,7 @@ static inline void server_error(struct socket *socket, unsigned which)
 }
 
 /* What the node of a cluster says instead of a reply. The key "k" is in slot 7629. */
-static inline void server_redirect(struct socket *socket, unsigned which)
+static inline void server_redirect(const struct world *world, struct socket *socket, unsigned which)
 {
     static const char *const lines[16] = {
         "MOVED 7629 n0:7000", "MOVED 7629 n1:7000",
@@ -74,7 +92,7 @@ static inline void server_redirect(struct socket *socket, unsigned which)
         "CROSSSLOT x",        "ERR Script attempted to access a non local key",
     };
     char line[80];
-    server_say(socket, line, (size_t)snprintf(line, sizeof line, "-%s\r\n", lines[which]));
+    server_send(world, socket, line, (size_t)snprintf(line, sizeof line, "-%s\r\n", lines[which]));
 }
 
 /* CLUSTER SLOTS, with two masters. `how` selects their hosts, and `much` their ids. */
@@ -185,7 +203,7 @@ static inline int server_reply(struct world *world, const struct socket *socket,
 /* One answer to the oldest command that has none. */
 static inline void server_answer(struct world *world, struct socket *socket, unsigned how)
 {
-    char line[256];
+    char line[SERVER_REPLY_MAX];
     unsigned much = how >> 4;
     how &= 15;
     if (socket == NULL || socket->answered >= socket->count) {
@@ -193,12 +211,12 @@ static inline void server_answer(struct world *world, struct socket *socket, uns
     }
     const struct sent *sent = &socket->commands[(socket->first + socket->answered++) % COMMANDS];
     if (how >= 14) {
-        server_redirect(socket, much);
+        server_redirect(world, socket, much);
     } else if (how >= 10 || (how >= 8 && sent->kind != DLOCKI_COMMAND_ASK)) {
         server_error(socket, much);
     } else {
-        server_say(socket, line,
-                   (size_t)server_reply(world, socket, sent, how, much, line, sizeof line));
+        server_send(world, socket, line,
+                    (size_t)server_reply(world, socket, sent, how, much, line, sizeof line));
     }
 }
 
@@ -220,7 +238,7 @@ static inline void server_tell(struct world *world, struct socket *inbox, unsign
     int which = world->owner_count - 1 - (int)(how & 3);
     char owner[DLOCKI_OWNER_LENGTH + 1];
     char payload[128];
-    char line[256];
+    char line[SERVER_REPLY_MAX];
     int64_t at = server_us(world) + shifts[how >> 6 & 3];
     int length;
     if (inbox == NULL || which < 0) {
@@ -259,17 +277,18 @@ static inline void server_tell(struct world *world, struct socket *inbox, unsign
     length =
         snprintf(line, sizeof line, "*3\r\n$7\r\nmessage\r\n$22\r\ndlock:%.16s\r\n$%d\r\n%s\r\n",
                  world->owners[which].text + 4, length, payload);
-    server_say(inbox, line, (size_t)length);
+    server_send(world, inbox, line, (size_t)length);
 }
 
 /* Bytes as they stand in the input. */
-static inline void server_raw(struct socket *socket, struct fuzz_input *input)
+static inline void server_raw(const struct world *world, struct socket *socket,
+                              struct fuzz_input *input)
 {
     size_t count = fuzz_byte(input);
     size_t from = 0;
     long used = 1;
     count = count < input->left ? count : input->left;
-    server_say(socket, (const char *)input->at, count);
+    server_send(world, socket, (const char *)input->at, count);
     while (socket != NULL && from < count && used > 0) {   /* so many answers were that */
         used = fuzz_skip((const char *)input->at + from, count - from);
         from += used > 0 ? (size_t)used : 0;

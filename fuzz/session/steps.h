@@ -63,6 +63,11 @@ static inline void world_act(struct world *world, char step, unsigned how)
     }
 }
 
+static FUZZ_PLAIN bool step_replies(char step)
+{
+    return step != 0 && strchr("dDsoug", step) != NULL;
+}
+
 /*  d n ...  n bytes on the commands' connection      D n ...  on the inbox
  *  F n c    n KiB of a byte on the former
  *  s how    an answer on the former                  o how    on the latter
@@ -72,17 +77,26 @@ static inline void world_act(struct world *world, char step, unsigned how)
  *  y how    randomness and descriptors are there, or not
  *  u how    answers on all connections               k n      steps skip the n newest connections
  *  L n      n other clients are ahead in each queue, so that a waiter steps out of a long one
+ *  Z n v    in the next step with replies, the n-th number or status of each takes the edge v
  *  S n      what a real server says: only in fuzz/record.c */
 static void world_step(struct world *world, char step, struct fuzz_input *input)
 {
     if (step == 'd' || step == 'D') {
-        server_raw(world_side(world, step == 'D'), input);
+        server_raw(world, world_side(world, step == 'D'), input);
     } else if (step == 'F') {
         server_flood(world_side(world, false), input);
+    } else if (step == 'Z') {
+        world->edge.is_due = true;
+        world->edge.which = fuzz_byte(input);
+        world->edge.value = fuzz_byte(input);
     } else if (step == 'S' && world_recorder != NULL) {
         world_recorder->says(world, input);
     } else if (step != 0 && strchr("sogenwtjyukL", step) != NULL) {   /* or the next byte may be */
         world_act(world, step, fuzz_byte(input));
+    }
+
+    if (world->edge.is_due && step_replies(step)) {
+        world->edge.is_due = false;
     }
 }
 

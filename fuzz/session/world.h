@@ -70,6 +70,13 @@ struct socket {
     struct sent commands[COMMANDS];   /* last: what is not in use is not cleared */
 };
 
+/* What the step Z has chosen for the next replies: see edges_change. */
+struct edge {
+    bool is_due;
+    unsigned which;
+    unsigned value;
+};
+
 struct world {
     int64_t now;
     int64_t limit;      /* a blocked call looks up then */
@@ -82,6 +89,7 @@ struct world {
     long send_room;     /* -1 = any number of bytes, -2 = sending fails */
     unsigned passed;    /* steps go to the connection that has this many newer ones */
     unsigned ahead;     /* the number of other clients in each queue */
+    struct edge edge;
     bool is_quorum;
     bool no_random;
     bool no_descriptors;

@@ -4,6 +4,7 @@
 #ifndef FUZZ_SMALL_TYPES_H
 #define FUZZ_SMALL_TYPES_H
 
+#include "fuzz/shared/edges.h"
 #include "fuzz/small/plain.h"
 
 #define TYPES_ID "0123456789abcdef"
@@ -44,6 +45,8 @@ static const struct types_reply {
     {DLOCKI_COMMAND_SET, "+OK", {NULL}},
     {DLOCKI_COMMAND_AUTH, "+OK", {NULL}},
     {DLOCKI_COMMAND_SELECT, "+OK", {NULL}},
+    {DLOCKI_COMMAND_SETNAME, "+OK", {NULL}},
+    {DLOCKI_COMMAND_ASKING, "+OK", {NULL}},
     {DLOCKI_COMMAND_PING, "+PONG", {NULL}},
     {DLOCKI_COMMAND_ROLE, "$role:master", {NULL}},
 };
@@ -148,6 +151,19 @@ static inline void types_member_check(dlocki_link *link, const struct types_repl
     }
 }
 
+/* A command that gets a status accepts no other one. */
+static inline void types_statuses_check(dlocki_link *link, const struct types_reply *valid)
+{
+    for (int i = 0; i < EDGES_STATUSES; i++) {
+        struct draft draft = {0};
+        draft_add(&draft, "%s\r\n", edges_statuses[i]);
+        plain_receive(&link->reply, &draft, NULL, false);
+
+        const bool is_valid = strcmp(edges_statuses[i], valid->single) == 0;
+        DRAFT_CHECK(&draft, types_is_accepted(valid->command, link) == is_valid);
+    }
+}
+
 static inline void types_case(void)
 {
     struct nowhere world;
@@ -155,6 +171,9 @@ static inline void types_case(void)
     const struct types_reply *valid = &DICE_AMONG(types_replies);
     for (int i = 0; i <= types_count(valid); i++) {
         types_member_check(&factory->node.sentinels->all->link, valid, i);
+    }
+    if (valid->single != NULL && valid->single[0] == '+') {
+        types_statuses_check(&factory->node.sentinels->all->link, valid);
     }
     dlock_close(factory);
 }

@@ -1,8 +1,10 @@
 /* The replies of scripts. Each value is at an end of its range, and the reply must be accepted.
- * With one value just outside, it must be garbage. fuzz/wire.c compares the accepted values. */
+ * With one value just outside, or at an edge beyond that, it must be garbage. fuzz/wire.c compares
+ * the accepted values. */
 #ifndef FUZZ_SMALL_VERDICT_H
 #define FUZZ_SMALL_VERDICT_H
 
+#include "fuzz/shared/edges.h"
 #include "fuzz/small/plain.h"
 
 static const struct verdict_shape {
@@ -73,6 +75,26 @@ static inline void verdict_expect(const struct verdict_shape *shape, dlocki_repl
     }
 }
 
+/* Gives one member each edge value that is an integer of RESP. */
+static inline void verdict_edges_check(const struct verdict_shape *shape, dlocki_reply reply,
+                                       int index)
+{
+    const int64_t *range = shape->ranges[index];
+    for (int i = 0; i < EDGES_NUMBERS; i++) {
+        int64_t edge;
+        if (!fuzz_decimal(edges_numbers[i], strlen(edges_numbers[i]), &edge)) {
+            continue;
+        }
+
+        const bool is_in_range = range[0] <= edge && edge <= range[1];
+        const bool may_be_other_flags = reply.count == 0 && 0 <= edge && edge <= 3;
+        reply.values[index] = edge;
+        if (is_in_range || !may_be_other_flags) {
+            verdict_expect(shape, &reply, is_in_range ? shape->kind : DLOCKI_VERDICT_GARBAGE);
+        }
+    }
+}
+
 /* The replies that have no range. */
 static inline void verdict_fixed_check(void)
 {
@@ -126,6 +148,7 @@ static inline void verdict_case(void)
             verdict_expect(shape, &changed, DLOCKI_VERDICT_GARBAGE);
         }
     }
+    verdict_edges_check(shape, reply, dice((size_t)count));
     verdict_fixed_check();
 }
 
