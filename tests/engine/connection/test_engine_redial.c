@@ -241,6 +241,28 @@ TEST(a_slow_redial_that_then_works_for_three_seconds_ends_the_outage)
     service_end();
 }
 
+TEST(a_short_stay_at_a_replica_does_not_end_the_outage)
+{
+    service_begin(HAS_ONE);
+    ghost_hold(on(OLD), "k", AGES);
+    struct call *call = ask_for(0, POLLS);
+    hang(STALL);
+    assert_true(wakes_until_redial());
+    dlock_cancel(&call->lock);
+    hang(STALL);
+
+    several_answer(OLD, DLOCKI_COMMAND_ROLE, "$10\r\nrole:slave\r\n");
+    several_continue(OLD);
+    run(SETTLE);
+    ask_for(0, POLLS);
+    run(6 * LATENCY);
+    assert_int_equal(several_seen(OLD, ASK), 1);
+
+    hang(STALL);
+    assert_false(wakes_until_redial());
+    service_end();
+}
+
 TEST(a_proxy_that_hangs_up_on_info_is_asked_once_in_an_outage)
 {
     service_begin(NEVER_HAD_ONE);
