@@ -4,7 +4,7 @@
 # - The random suites get 2,000 seeds, in the debug build. One test drops 2,000 handles instead of a
 #   million. Each variant of the header's macros gets one compiler.
 # - `lint` leaves gcc's optimizer to the release programs where it can.
-# - The simulator runs 400 plain lives, 100 with TLS, 100 with one address, 40 with a hot key, and
+# - The simulator runs 400 plain lives, 120 with TLS, 100 with one address, 40 with a hot key, and
 #   300 of each other kind.
 # - `test-programs` runs 60 programs per sanitizer, and `test-cxx` two of its six variants.
 # - `test-releases` builds the first release, and the newest before the current version.
@@ -60,6 +60,7 @@ CHECK_COMPUTING := \
     --computing sim \
     $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
     'tls: build/release/sim --seeds 100 --tls' \
+    'stalls: build/release/sim --seeds 20 --tls --plain --faults stall' \
     'one-address: build/release/sim --seeds 100 --one-address' \
     'hot: build/release/sim --seeds 40 --hot' \
     'plain: build/release/sim --seeds 400 --plain' \

@@ -666,7 +666,9 @@ static int draw_hand_count(const struct client *client)
     if (client->blocks) {
         return world->permits != 0 ? world->lock_count : 1;
     }
-    return world->hot.stands ? HANDS : (int)between(world, 1, FEW_HANDS);
+
+    bool builds_backlogs = world->has_tls && client->number == 0 && one_in(world, 2);
+    return world->hot.stands || builds_backlogs ? HANDS : (int)between(world, 1, FEW_HANDS);
 }
 
 void client_begin(struct world *world, int number)
@@ -706,6 +708,16 @@ void client_begin(struct world *world, int number)
          client->blocks ? "blocks" : "has a loop",
          client->no_epoch ? "; it may not read epochs" : "",
          client->no_warnings ? "; it may not subscribe to +try-failover" : "");
+}
+
+void client_rush(struct client *client)
+{
+    const struct world *world = client->world;
+    for (int i = 0; i < client->hand_count; i++) {
+        struct hand *hand = &client->hands[i];
+        hand->acts_at = hand->doing == IDLE || hand->doing == HOLDING ? world->now : hand->acts_at;
+    }
+    client->waits_until = least(client->waits_until, world->now);
 }
 
 void client_kill(struct client *client)

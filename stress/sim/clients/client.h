@@ -8,6 +8,9 @@
 void client_begin(struct world *world, int number);
 void client_kill(struct client *client);
 
+/* Each handle that is idle or holds a lock makes its next call now. */
+void client_rush(struct client *client);
+
 /* Runs until it waits. */
 void client_run(struct client *client);
 

@@ -15,11 +15,7 @@ struct client *straddle_begin(struct world *world)
     }
     tell(world, "fault: client %d acts now, and is delayed until %lld ms", client->number,
          (long long)(until / MS));
-    for (int i = 0; i < client->hand_count; i++) {
-        struct hand *hand = &client->hands[i];
-        hand->acts_at = hand->doing == IDLE || hand->doing == HOLDING ? world->now : hand->acts_at;
-    }
-    client->waits_until = least(client->waits_until, world->now);
+    client_rush(client);
     for (int i = 0; i < world->socket_count; i++) {
         struct socket *socket = &world->sockets[i];
         if (socket->client == client->number && socket->server == 0) {

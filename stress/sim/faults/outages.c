@@ -1,6 +1,7 @@
 /* The faults of lives with TLS connections. A client cannot tell them apart, although a new
  * connection does harm in the first two, and is the only cure for the others. */
 #include "stress/sim/checks/excuses.h"
+#include "stress/sim/clients/client.h"
 #include "stress/sim/faults/nemesis.h"
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/world/net.h"
@@ -45,8 +46,17 @@ static void stall(struct world *world, struct server *server)
     tell(world, "fault: server %d stalls until %lld ms", server->number,
          (long long)(server->stopped_until / MS));
 
-    hinder(world, ALL, server->number, server->stopped_until);
+    /* The backlogs of other programs make its first turns slow. */
+    int64_t caught_up_at = least(world->calm_at, server->stopped_until + pick(world, SECOND));
+    server->slow_until = most(server->slow_until, caught_up_at);
+    hinder(world, ALL, server->number, caught_up_at);
     stall_count(world, server->stopped_until - world->now);
+
+    for (int i = 0; i < world->client_count; i++) {
+        if (world->clients[i].alive && one_in(world, 2)) {
+            client_rush(&world->clients[i]);
+        }
+    }
 }
 
 static void crowd(struct world *world, struct server *server)

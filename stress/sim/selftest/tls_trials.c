@@ -123,6 +123,22 @@ static bool parks_a_command(struct world *world, bool excuse)
     return world->broken;
 }
 
+static bool leaves_an_ask_under_way(struct world *world, bool excuse)
+{
+    struct socket *socket = shake(world, dial(world));
+    serve(world, socket);
+    (void)net_send(world, socket, SET, strlen(SET));
+
+    socket->had_slow_login = true;
+    socket->ends_at = excuse ? world->now : NEVER;
+    socket->given_up_at = world->now;
+    abandon(world, socket, 0);
+
+    world->now += 20 * MS;
+    server_run(world, &world->servers[0]);
+    return world->broken;
+}
+
 static bool loses_in_silence(struct world *world, int lease_ms)
 {
     struct hand *hand = &world->clients[0].hands[0];
@@ -154,8 +170,8 @@ static bool loses_behind_a_proxy(struct world *world, bool excuse)
 
 /* -------------------------------------------------------------------------------------- redials */
 
-/* A new socket answers after that time, and lists that many replicas. The client closes it. */
-static bool redials_after(struct world *world, int seconds, int replicas)
+/* A new socket answers after that time, and lists that many replicas. */
+static struct socket *answers_after(struct world *world, int seconds, int replicas)
 {
     static const char info[] = "*2\r\n$4\r\nINFO\r\n$11\r\nreplication\r\n";
     struct socket *socket = shake(world, dial(world));
@@ -170,9 +186,24 @@ static bool redials_after(struct world *world, int seconds, int replicas)
     model_switches(world->servers[0].model)->replicas = replicas;
     (void)net_send(world, socket, info, strlen(info));
     serve(world, socket);
+    return socket;
+}
 
+static bool redials_after(struct world *world, int seconds, int replicas)
+{
+    struct socket *socket = answers_after(world, seconds, replicas);
     judge_redial(world, socket);
     net_close(world, socket);
+    return world->broken;
+}
+
+static bool closes_within_a_reply(struct world *world, bool excuse)
+{
+    struct socket *socket = answers_after(world, 2, 0);
+    world->now = socket->session.sent_at + DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * MS / (excuse ? 1 : 2);
+    socket->session.read_at = world->now;
+
+    judge_redial(world, socket);
     return world->broken;
 }
 
@@ -218,8 +249,10 @@ const struct trial tls_trials[] = {
     {resumes_another_late, "a later socket that it resumes has been silent for less than 30 s"},
     {resumes_a_dead_path, "the silent socket that it resumes is acknowledged"},
     {parks_a_command, "the command that it parks without an undo is no ask"},
+    {leaves_an_ask_under_way, "the ask that arrives after its close was with a proxy that hung up"},
     {loses_a_short_lease, "the lease that it loses on a silent socket is shorter than 4 s"},
     {loses_behind_a_proxy, "new sockets are as silent as the one on which it loses a lock"},
+    {closes_within_a_reply, "the socket that it closes within a reply has timed out"},
     {redials_at_once, "the server that it redials after a short silence has a replica"},
     {redials_a_lone_server, "the lone server that it redials was silent for 10 s"},
     {redials_three_times, "it tolerates a longer silence after each redial"},
