@@ -203,6 +203,24 @@ TEST(a_delayed_release_without_any_reply_is_no_loss)
     results_end();
 }
 
+TEST(a_failed_delayed_release_keeps_on_lost)
+{
+    for (int is_silent = 0; is_silent < 2; is_silent++) {
+        struct call *holder = working_holder(RENEWED);
+        if (is_silent) {
+            server_stops(&the_world);
+        } else {
+            extend_reply_is_lost();
+        }
+        assert_no(dlock_release_after(&holder->lock, DELAY), &holder->lock, DLOCK_UNREACHABLE);
+
+        run(0);
+        assert_int_equal(holder->lost, 1);
+        assert_no(dlock_release(&holder->lock), &holder->lock, DLOCK_LOST);
+        results_end();
+    }
+}
+
 TEST(a_delayed_release_on_a_quorum_may_outlast_its_delay)
 {
     for (int mute = 1; mute <= 3; mute++) {
