@@ -49,6 +49,12 @@ class Caller:
         self._runner = None if runner is None else weakref.ref(runner)
         self.is_task = running_loop() is not None
 
+    def thread_id(self) -> int:
+        return id(self._thread)
+
+    def runner_id(self) -> int | None:
+        return None if self._runner is None else id(self._runner())
+
     def stops(self, other: Caller, blocks_thread: bool) -> bool:
         """Does a wait of this caller keep the other caller from running?"""
         if other._thread is not self._thread:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from ._callers import Caller
 from ._errors import in_python_words, key_text, log
+from ._grants import Grants
 
 if TYPE_CHECKING:
     from ._lock import Lock
@@ -27,8 +28,10 @@ class LongWait:
     def check(self) -> None:
         self._check_outage()
         if not self._has_checked_holders and time.monotonic() - self._began_at >= QUIET:
-            self._has_checked_holders = True
-            self._check_holders()
+            grants = Grants.since(self._began_at, self._lock._locks._granted_in_process())
+            if grants is not None:
+                self._has_checked_holders = True
+                self._check_holders(grants)
 
     def _check_outage(self) -> None:
         cause = self._lock._handle.outage()
@@ -39,11 +42,11 @@ class LongWait:
             log.warning("The wait for %s has reached no server for %d s, and goes on. %s",
                         key_text(self._lock._request.key), QUIET, in_python_words(cause))
 
-    def _check_holders(self) -> None:
+    def _check_holders(self, grants: Grants) -> None:
         """This raises nothing, because the program may have passed its Lock to another thread."""
         request, waiter = self._lock._request, Caller()
-        own = [lock for lock in self._lock._locks._held_in_process(request.key)
-               if waiter.stops(lock._caller, self._blocks_thread)]
+        own = [lock for lock in grants.stopped_by(waiter, request.key, self._blocks_thread)
+               if lock._locks._url() == self._lock._locks._url()]
 
         own_seats = sum(lock._request.holders == request.holders for lock in own)
         can_get_another_seat = len(own) == own_seats < request.holders

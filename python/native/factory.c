@@ -157,9 +157,6 @@ static PyObject *factory_new(PyTypeObject *type, PyObject *arguments, PyObject *
     pthread_mutex_init(&self->mutex, NULL);
     pthread_mutex_init(&self->driving, NULL);
     pthread_mutex_init(&self->joining, NULL);
-    for (int i = 0; i < BELLS; i++) {
-        bell_open(&self->bells[i]);
-    }
 
     const dlock_config config = {.tls_insecure = tls_insecure != 0};
     if (!import_exceptions(self) || !open_locks(self, url, config, path, first)) {
@@ -175,10 +172,8 @@ static void factory_free(PyObject *object)
     shut_down(self);
     remove_driven(self);
 
+    bells_free(self->spare_bells, factory_is_inherited(self));
     if (!factory_is_inherited(self)) {
-        for (int i = 0; i < BELLS; i++) {
-            bell_close(&self->bells[i]);
-        }
         pthread_mutex_destroy(&self->joining);
         pthread_mutex_destroy(&self->driving);
         pthread_mutex_destroy(&self->mutex);

@@ -10,6 +10,9 @@
 #include <poll.h>
 #include <sys/epoll.h>
 
+/* Python runs signal handlers only between calls, so a stand-in drives for at most this long. */
+enum { STEP_MS = 50 };
+
 static bool set_entry(const struct factory *self, int operation, uint32_t events)
 {
     struct epoll_event entry = {.events = events};
