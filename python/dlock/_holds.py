@@ -39,11 +39,13 @@ class Holds:
         self._by_owner: dict[tuple[int, object], Hold] = {}  # in the order of the grants
         self._failed: weakref.WeakSet[object] = weakref.WeakSet()  # in their last acquire
         self._vacated: set[FrameId] = set()  # open blocks whose hold release() has ended
+        self._block_codes: set[int] = set()  # the ids of the functions that have entered it
         self._has_generators = False  # spares most programs the search for them
 
     def bind(self, hold: Hold, block: FrameType | None) -> None:
         """Before the acquire: gives the hold to this frame's `with`."""
         hold.block = frame_id(block)
+        self._block_codes.add(hold.block[1])
         generator = next(generators(block), None)
         if generator is None:
             return
@@ -106,6 +108,8 @@ class Holds:
         likely = self._by_owner.get((process, block)) or self._by_owner.get((process, _runner()))
         if likely is not None and likely.block == block:
             return likely
+        if block[1] not in self._block_codes:
+            return None  # or each exit of an ExitStack would search all readers
 
         found = (hold for hold in self._all() if hold.block == block and hold.process == process)
         return next(found, None)

@@ -1,5 +1,6 @@
 """What a waiter costs while it waits."""
 import asyncio
+import contextlib
 import ctypes
 import threading
 import time
@@ -102,3 +103,11 @@ def test_long_waits_do_not_each_search_all_locks(locks, monkeypatch):
         reader.release()
 
     assert 0 < len(calls) <= 1 + len(dlock._locks._all_locks) + count / 2
+
+
+def test_an_exit_stack_does_not_search_all_readers(locks, server, monkeypatch):
+    mutex = locks.lock("key", holders=dlock.SHARED)
+    monkeypatch.setattr(mutex._holds, "_all", lambda: pytest.fail("it has searched"))
+    with contextlib.ExitStack() as stack:
+        stack.enter_context(mutex)
+    assert server.is_free()
