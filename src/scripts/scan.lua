@@ -20,7 +20,7 @@ if way + 0 == SCAN_ASKS and may_call(false, 'CLIENT', 'NO-TOUCH', 'ON') then
 end
 
 local function literal(text) return (string.gsub(text, '[*?[\\]', '\\%0')) end
-local prefix = string.sub(ARGV[1], 1, prefix_length)
+local prefix = string.sub(ARGV[1], 1, prefix_length + 0)
 local given = string.sub(ARGV[1], prefix_length + 1)
 local pattern = literal(prefix) .. given
 local stem = prefix .. string.match(given, '^[^*?[\\]*')  -- of all requested keys

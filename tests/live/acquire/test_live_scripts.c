@@ -829,6 +829,46 @@ TEST(a_release_says_what_it_did, LIVE)
     live_end(live);
 }
 
+/* ------------------------------------------------------------------------- the Lua of miniredis */
+
+/* Its string functions do not convert a string to a number. This goes ahead of a script. */
+static const char STRICT_STRINGS[] =
+    "local plain = string\n"
+    "local string = setmetatable({}, {__index = plain})\n"
+    "local function number(value) assert(type(value) ~= 'string', 'number expected') end\n"
+    "function string.sub(text, from, to)\n"
+    "  number(from) number(to)\n"
+    "  return plain.sub(text, from, to)\n"
+    "end\n"
+    "function string.format(format, value)\n"
+    "  number(value)\n"
+    "  return plain.format(format, value)\n"
+    "end\n";
+
+TEST(a_listing_gives_string_functions_numbers, LIVE)
+{
+    struct live *live = live_of(state);
+    server_do(&live->server, "SET app:k %s PX 600000", OTHER);
+    redisReply *reply = server_command(&live->server, "EVAL %s%s 0 app:* %s", STRICT_STRINGS,
+                                       SCRIPT_TEXT(SCAN), "256 4 0 1 0 0");
+    assert_int_equal(reply->type, REDIS_REPLY_ARRAY);
+    assert_int_equal(reply->elements, 2);
+    assert_string_equal(reply->element[1]->str, "kk");
+    freeReplyObject(reply);
+    live_end(live);
+}
+
+/* The fence is also counted up if a user's test has stopped the clock of miniredis. */
+TEST(a_counted_fence_gives_string_functions_numbers, LIVE)
+{
+    struct live *live = live_of(state);
+    server_do(&live->server, "ZADD {k}:fence 8000000000000000 f");
+    assert_int_equal(server_integer(&live->server, "EVAL %s%s 3 k {k}:queue {k}:fence %s 30000",
+                                    STRICT_STRINGS, SCRIPT_TEXT(ACQUIRE), OTHER),
+                     8000000000000001);
+    live_end(live);
+}
+
 int main(void)
 {
     return run_side_by_side(4);
