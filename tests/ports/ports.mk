@@ -54,7 +54,7 @@ MATRIX_LISTS = PARSING='$(1)' SERVED='$(SERVED)' NEWEST='$(2)' OLDEST='$(3)' POR
 MATRIX_USES = $(addprefix build/debug/,$(SERVED) $(2) dlock) $(1:%=build/hiredis/%) \
     $(addprefix build/lua54/,$(PORTABLE) sim) lua54 libuv libevent $(NEEDS_certificates) \
     $(NEEDS_build_systems) $(NEEDS_python) \
-    xz=xz-utils /usr/sbin/nutcracker=nutcracker /usr/sbin/haproxy=haproxy \
+    git=git xz=xz-utils /usr/sbin/nutcracker=nutcracker /usr/sbin/haproxy=haproxy \
     $(shell sh tests/ports/linux.sh --needs $(3))
 
 $(call TARGET,matrix,$(call MATRIX_USES,$(PARSING),$(NEWEST),$(PORTS)))

@@ -4,6 +4,7 @@
 
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
+. tests/harness/shell/pages.sh
 export CC="${CC:-cc}" CFLAGS='-O0 -g0' PYTHONDONTWRITEBYTECODE=1 PIP_ROOT_USER_ACTION=ignore
 # conda's own command would link its OpenSSL, and not the system's.
 export LDSHARED="$CC -shared"
@@ -64,10 +65,15 @@ run_uv() {
 }
 run_uv init --bare
 run_uv venv --system-site-packages
-# shellcheck disable=SC2046 # words
-run_uv add $(sed -n 's/.*`uv add\( [-a-z ]*\).*/\1/p' docs/python.md) ../checkout/python
-check "the page's uv add records more than the name" grep -q '"dlock @ ' "$work/app/pyproject.toml"
+(cd "$work/checkout" && git init -q && git add . &&
+    git -c user.name=test -c user.email= -c commit.gpgsign=false commit -qm test)
+arguments=$(block docs/python.md 'uv add' | sed "s/^uv //; s|<url>|file://localhost$work/checkout|
+    s|<commit>|$(git -C "$work/checkout" rev-parse HEAD)|")
+eval "run_uv $arguments"
+check "the page's uv add records the URL" grep -q '"dlock @ git+' "$work/app/pyproject.toml"
 
+run_uv remove dlock
+run_uv add ../checkout/python
 for file in dlock.h cli/base/clock.c python/native/bell.h python/dlock/_lock.py; do
     echo >>"$work/checkout/$file"
     run_uv sync

@@ -12,7 +12,7 @@ NEEDS_python_tests := $(NEEDS_python) $(NEEDS_redis) $(NEEDS_certificates) gcc=g
     uwsgi_python3=uwsgi-plugin-python3 gunicorn.py=python3-gunicorn uvicorn.py=python3-uvicorn \
     fastapi.py=python3-fastapi celery.py=python3-celery redis.py=python3-redis \
     apscheduler.py=python3-apscheduler django.py=python3-django uvloop.py=python3-uvloop \
-    twine=twine strace=strace $(NEEDS_redis_cli)
+    rest_framework.py=python3-djangorestframework twine=twine strace=strace $(NEEDS_redis_cli)
 
 PYTHON_SUITES := 'tests/python/test_package.sh build/debug/any' tests/python/test_package_asan.sh
 

@@ -1,4 +1,6 @@
 """The recipes of docs/python.md, with the real frameworks."""
+import pathlib
+import re
 import subprocess
 import sys
 import textwrap
@@ -19,35 +21,54 @@ async def charge(*words):
 send = clean_up = record
 """
 
-# Serves the view with ATOMIC_REQUESTS. Records whether the lock is still held after the commit.
+# Two databases with ATOMIC_REQUESTS. Records whether the lock is still held after the commit.
 DJANGO_SITE = """
-import django.conf, django.http, django.test, django.urls
+import django.conf, django.http, django.test, django.urls, django.views, unittest
+from django.utils.decorators import method_decorator
 
 def record_payment(order, fence):
-    transaction.on_commit(lambda: record(order, locks.locked(f"lock:orders:{order}")))
+    transaction.on_commit(lambda: record(order, locks.locked(f"lock:orders:{order}")), database)
     return django.http.HttpResponse()
 
-database = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:", "ATOMIC_REQUESTS": True}
+sqlite = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:", "ATOMIC_REQUESTS": True}
 django.conf.settings.configure(
-    ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="test", DATABASES={"default": database})
+    ROOT_URLCONF=__name__, ALLOWED_HOSTS=["*"], SECRET_KEY="test",
+    DATABASES={"default": sqlite, "orders": dict(sqlite)},
+    INSTALLED_APPS=["django.contrib.auth", "django.contrib.contenttypes"])
 django.setup()
 
-urlpatterns = [django.urls.path("orders/<int:order>", pay)]
-assert django.test.Client().post("/orders/7").status_code == 200
+import rest_framework.routers, rest_framework.viewsets
+urlpatterns = []
+client = django.test.Client()
 """
 
-# Django ignores non_atomic_requests on a method. The second path has the page's remedy.
-DJANGO_CLASS = """
-import django.views, unittest
-
-class Pay(django.views.View):
+# Django ignores non_atomic_requests on a method. The last two classes have the page's remedy.
+DJANGO_VIEWS = """
+database = "default"
+{recipe}
+class Pasted(django.views.View):
 {method}
-urlpatterns += [
-    django.urls.path("pasted/<int:order>", Pay.as_view()),
-    django.urls.path("mended/<int:order>", transaction.non_atomic_requests(Pay.as_view()))]
+{remedy}
+class Mended(Pasted):
+    pass
+
+{remedy}
+class Payments(rest_framework.viewsets.ViewSet):
+    lookup_field = "order"
+    update = Pasted.post
+
+router = rest_framework.routers.SimpleRouter()
+router.register("set", Payments, "payments")
+urlpatterns[:] = router.urls + [
+    django.urls.path("function/<order>", pay),
+    django.urls.path("pasted/<order>", Pasted.as_view()),
+    django.urls.path("mended/<order>", Mended.as_view())]
+
+assert client.post("/function/7").status_code == 200
+assert client.post("/mended/8").status_code == 200
+assert client.put("/set/9/").status_code == 200
 with unittest.TestCase().assertRaisesRegex(RuntimeError, "durable"):
-    django.test.Client().post("/pasted/8")
-assert django.test.Client().post("/mended/9").status_code == 200
+    client.post("/pasted/10")
 """
 
 
@@ -64,10 +85,14 @@ def work(folder):
 def test_a_django_view_commits_before_it_releases(locks, server, tmp_path):
     recipe = samples(PAGE, "### A Django", "### A FastAPI")
     method = textwrap.indent(recipe.replace("def pay(", "def post(self, "), "    ")
-    write_module(tmp_path, server, recipe + DJANGO_SITE + DJANGO_CLASS.format(method=method))
+    page = (pathlib.Path(__file__).parents[3] / PAGE).read_text()
+    remedy = "".join(re.findall("`(@method_decorator.*)`", page))
+    views = DJANGO_VIEWS.format(recipe=recipe, method=method, remedy=remedy)
+    write_module(tmp_path, server, DJANGO_SITE + views + views.replace('"default"', '"orders"'))
     subprocess.run([sys.executable, "recipe.py"], cwd=tmp_path, check=True, timeout=PATIENCE)
 
-    assert work(tmp_path) == [["7", "True"], ["9", "True"]] and not locks.locked("lock:orders:7")
+    assert work(tmp_path) == 2 * [["7", "True"], ["8", "True"], ["9", "True"]]
+    assert not locks.locked("lock:orders:7")
 
 
 def test_a_fastapi_endpoint(locks, server, tmp_path):
