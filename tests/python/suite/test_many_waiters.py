@@ -83,14 +83,15 @@ def test_long_waits_do_not_each_search_all_locks(locks, monkeypatch):
         return lambda *arguments: calls.append(function) or function(*arguments)
 
     async def read():
-        return await asyncio.gather(*(locks.acquire_async("key", holders=dlock.SHARED)
+        return await asyncio.gather(*(locks.acquire_async(key, holders=dlock.SHARED)
                                       for _ in range(count)))
 
     async def check(waits):
         for wait in waits:
             wait.check()
 
-    count, calls = 50, []
+    key = "searched"  # the Lock objects of earlier tests may still exist
+    count, calls, owners = 50, [], len(dlock._locks._all_locks)
     readers = asyncio.run(read())
     waits = [_long_waits.LongWait(reader, False) for reader in readers]
     time.sleep(0.02)  # so that a coarse clock moves
@@ -102,7 +103,7 @@ def test_long_waits_do_not_each_search_all_locks(locks, monkeypatch):
     for reader in readers:
         reader.release()
 
-    assert 0 < len(calls) <= 1 + len(dlock._locks._all_locks) + count / 2
+    assert 0 < len(calls) <= 1 + owners
 
 
 def test_an_exit_stack_does_not_search_all_readers(locks, server, monkeypatch):
