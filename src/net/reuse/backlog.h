@@ -12,6 +12,7 @@
 #include "factory/factory.h"
 #include "net/link_state.h"
 #include "net/reuse/parking.h"
+#include "net/flights.h"
 
 static DLOCKI_ATTRIBUTE((cold)) bool dlocki_has_backlog(const dlocki_link *link)
 {
@@ -45,4 +46,20 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_backlogs_reset(const dlocki_link *li
         }
     }
     return has_reset;
+}
+
+/* Applies this rule to a barred link. True: it must stay barred. */
+static DLOCKI_ATTRIBUTE((cold)) bool dlocki_backlog_await(dlocki_link *link)
+{
+    if (dlocki_link_has_room(link) && dlocki_backlogs_reset(link)) {
+        dlocki_put_ping(link);
+        dlocki_state_bar(link, DLOCKI_LINK_PINGING);
+    }
+
+    /* A backlog that remains needs the PING of the next connection. But only a connection without
+     * that PING reports a refused login to the calls. */
+    if (dlocki_has_backlog(link) && !dlocki_was_refused(link)) {
+        dlocki_state_leave_commands(link);
+    }
+    return link->state == DLOCKI_LINK_PINGING && dlocki_awaits_ping(link);
 }
