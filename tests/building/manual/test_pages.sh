@@ -44,10 +44,12 @@ for page in $pages; do
 
     case $page in
     README.md) ;;
+    docs/README.md) check "README.md leads to $page" grep -qF "($page)" README.md ;;
     docs/contributing/*)
         check "CONTRIBUTING.md leads to $page" grep -qF "($page)" CONTRIBUTING.md
         ;;
-    *) check "README.md has a row for $page" grep -q "^| \[[^]]*\]($page) |" README.md ;;
+    docs/*) check "docs/README.md leads to $page" grep -qF "(${page#docs/})" docs/README.md ;;
+    *) check "docs/README.md leads to $page" grep -qF "(../$page)" docs/README.md ;;
     esac
 
     case $page in
@@ -112,56 +114,67 @@ check 'the sample mutant exists' quotes docs/contributing/testing.md default-exp
 
 # --- the README's figures
 
-# table TEXT: the rows of the first table after that text in docs/performance.md, without markup.
-table() {
-    sed -n "/$1/,\$p" docs/performance.md | tr -d '*' |
-        sed '1,/^| ---/d; /^$/,$d; s/^| //; s/ |$//; s/ | /|/g'
-}
+# table PAGE HEADING: the rows of the table with that first heading, without markup.
+table() { sed -n "/^| $2 |/,/^\$/p" "$1" | tr -d '*' | sed '1,2d; /^$/d; s/^| //; s/ *| */|/g'; }
+measured() { table docs/performance.md "$1"; }
 cell() { grep "^$1" | cut -d '|' -f "$2"; } # ROW COLUMN
-rounded() { awk '{ printf "%.0f", $1 }'; }
+as_one_line() { tr -s '\n ' ' ' <"$1"; }
 
-tr '\n' ' ' <README.md >"$work/readme"
-claims() { # WHAT TEXT
-    grep -qF -- "$2" "$work/readme"
-    verdict $? "README.md has the measured $1" "expected: $2"
+# states PAGE WHAT FIGURE: the page has this figure. The sentence around it may change.
+states() {
+    as_one_line "$1" | grep -qE "[^0-9.,]$(echo "$3" | sed 's/\./\\./g; s/^ /none/')\>"
+    verdict $? "$1 has the $2" "expected: $3"
 }
 
-alone() { table '^## Without contention' | cell "$@"; }
-claims 'cost without contention' \
-    "| $(alone 'dlock|' 2) us, $(alone 'dlock|' 4 | sed 's/^0$/no/') allocation |"
-claims 'baseline' "| $(alone baseline 2) us for \`SET NX PX\`"
+states README.md 'cost without contention' "$(measured 'acquire + release' | cell 'dlock|' 2) us"
+states README.md 'baseline' "$(measured 'acquire + release' | cell baseline 2) us"
+states README.md "server's time for one caller" \
+    "$(measured condition | cell 'one caller' 4 | sort -n | xargs | sed 's/ / to /') times"
+states README.md "server's time in a pipeline" "$(measured condition | cell '100 keys' 4) times"
 
-libraries() { table 'at a round trip of 1 ms:'; }
-rate() { libraries | cell "$1|" 2 | rounded; }
-p99() { libraries | cell "$1|" 4 | rounded; }
-fastest=$(libraries | grep -v '^dlock' | sort -t '|' -k 2rn | sed 's/|.*//; q')
-claims 'rates' "1 ms | $(rate dlock) a second | $(rate "$fastest") with $fastest, the fastest"
-claims 'other rates' "$(rate redsync) with redsync; $(rate redisson-fair) with Redisson's fair lock"
-claims 'tuned polling' "reaches $(rate redsync-tuned) a second and $(p99 redsync-tuned) ms."
-claims 'rate of two JVMs' "two JVMs reach $(libraries | cell 'redisson-fair|' 8)."
-claims 'waits' "| $(p99 dlock) ms | $(p99 "$fastest"), $(p99 redsync) and $(p99 redisson-fair) ms |"
+shown() { table README.md library | sed 's/ ([^|]*//; s/|$//'; }
+names() { cut -d '|' -f 1; }
+measured_of_shown() { measured library | grep "$(shown | names | sed 's/.*/^&|/')"; }
+same_set "the README's table has the measured figures" "$(shown)" \
+    "$(measured_of_shown | cut -d '|' -f 1,2,4,6)"
+none 'that table has the two fastest rivals' "$(measured library | grep -v '^dlock' |
+    sort -t '|' -k 2rn | head -n 2 | names | grep -vxF "$(shown | names)")"
+same_set "the README's picture has the libraries of that table" "$(shown | names)" \
+    "$(grep -o '>[a-z-]\+<' docs/hand-offs.svg | tr -d '><' | grep -xF "$(measured library | names)")"
 
 # The table rounds a small figure to a tenth, so only the larger ones must equal the picture's.
-bars() { grep -o '[0-9]* of [0-9]*<' docs/hand-offs.svg | tr -d '<' | sort -rn | head -n 4; }
-drawn() { grep -o '>[a-z-]\+<' docs/hand-offs.svg | tr '><' '^|'; }
-same_set "the README's picture has the highest measured hand-offs" "$(bars)" \
-    "$(libraries | grep "$(drawn)" | awk -F '|' '{ print $3 " of " $2 }' | sort -rn | head -n 4)"
-check 'that picture has the fastest rival' grep -q ">$fastest<" docs/hand-offs.svg
+most_hand_offs() { sort -k 2rn | head -n 4; }
+same_set 'that picture has the measured figures' \
+    "$(grep -o '>[0-9]* ([0-9]*' docs/hand-offs.svg | tr -d '>(' | most_hand_offs)" \
+    "$(measured_of_shown | awk -F '|' '{ print $2, $3 }' | most_hand_offs)"
 
-server_ratio() { table '^## What the server pays' | cell "$1" 4; }
-claims 'server time for one caller' "needs $(server_ratio 'one caller') times the processor"
-claims 'server time in a pipeline' "[$(server_ratio '100 keys') times if commands are"
-
+with_comma() { echo "$1" | sed 's/...$/,&/'; }
 mutants=$(cat tests/mutants/*.txt tests/mutants/*/*.txt | grep -c '^[a-z]')
-claims 'number of mutants' "Over $(echo $((mutants - mutants % 500)) | sed 's/...$/,&/') bugs"
+states README.md 'number of mutants' "$(with_comma $((mutants - mutants % 500)))"
 
-as_one_line() { tr -s '\n ' ' ' <"$1"; }
-header_size=$(as_one_line docs/performance.md | grep -o 'has about [0-9,]* lines ([0-9.]* MB)')
-claims 'size of the header' "The header ${header_size:-has a size}"
-error=$(($(wc -l <dlock.h) - $(echo "${header_size%%(*}" | tr -cd 0-9) + 0))
-check "docs/performance.md has the header's lines" [ "${error#-}" -lt 500 ]
-same_set "docs/performance.md has the header's bytes" "${header_size#*(}" \
-    "$(wc -c <dlock.h | awk '{ printf "%.1f MB)", $1 / 1e6 }')"
+for page in README.md docs/performance.md; do
+    states $page "header's lines" "$((($(wc -l <dlock.h) + 500) / 1000)),000 lines"
+    states $page "header's bytes" "$(wc -c <dlock.h | awk '{ printf "%.1f MB", $1 / 1e6 }')"
+done
+
+# --- the reference and the code
+
+url_options() { table docs/reference.md 'URL option' | names | grep -o '[a-z_]\+'; }
+none 'the table of URL options has only names that the parser knows' "$(
+    url_options | while read -r name; do
+        grep -qE "[(\" ]${name}[)\" ]" src/url/options.h src/url/settings.h || echo "$name"
+    done
+)"
+none 'that table has each setting' \
+    "$(sed -n 's/^ *{DLOCKI_SETTING(\([a-z_]*\)).*/\1/p' src/url/settings.h |
+        grep -vxF "$(url_options)")"
+none 'that table has the defaults of the config' "$(
+    table docs/reference.md 'URL option' | grep '|[1-9][0-9]*|$' |
+        while IFS='|' read -r name _ default; do
+            table docs/reference.md 'field of `dlock_config`' |
+                grep -q "^$name|.* ${default%|}\>" || echo "$name"
+        done
+)"
 
 # --- the header's rules and the pages
 
@@ -222,8 +235,8 @@ source_of() {
 }
 lines=$(deciding 2 | while read -r name; do source_of "$name"; done | wc -l)
 about=$(((lines + 50) / 100))00
-check "docs/review.md counts its $lines deciding lines" grep -q "about $about lines" docs/review.md
-claims 'number of deciding lines' "[About $about lines]"
+states docs/review.md 'number of deciding lines' "$about lines"
+states README.md 'number of deciding lines' "$about lines"
 
 # --- the command's tables and its man page
 
