@@ -129,8 +129,9 @@ states() {
 states README.md 'cost without contention' "$(measured 'acquire + release' | cell 'dlock|' 2) us"
 states README.md 'baseline' "$(measured 'acquire + release' | cell baseline 2) us"
 states README.md "server's time for one caller" \
-    "$(measured condition | cell 'one caller' 4 | sort -n | xargs | sed 's/ / to /') times"
-states README.md "server's time in a pipeline" "$(measured condition | cell '100 keys' 4) times"
+    "$(measured condition | cell 'one caller' 5 | sort -n | xargs | sed 's/ / to /') times"
+states README.md "server's time in a pipeline" "$(measured condition | cell '100 keys' 5) times"
+states README.md "server's time with waiters" "$(measured condition | cell '.* wait|' 5) times"
 
 shown() { table README.md library | sed 's/ ([^|]*//; s/|$//'; }
 names() { cut -d '|' -f 1; }
