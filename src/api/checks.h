@@ -24,7 +24,8 @@ static const char *dlocki_margin_fault(int64_t margin_ms, int64_t lease_ms, bool
         return "margin_ms is negative.";
     }
     if (margin_ms >= valid_ms) {
-        return "margin_ms leaves no validity: the lease must be longer than the margin.";
+        return "margin_ms leaves no validity: the lease, minus 1 % and 2 ms for clock drift, "
+               "must be longer than the margin.";
     }
     if (renews && valid_ms - margin_ms <= lease_ms / 3) {
         return "margin_ms leaves no time to renew: more than a third of the lease must stay valid.";

@@ -125,3 +125,11 @@ TEST(an_invalid_margin_is_refused, SCENE)
     assert_says(dlock_why(lock), "margin_ms");
     assert_true(dlock_is_acquired(lock));
 }
+
+TEST(a_lease_just_above_the_margin_is_refused_with_the_whole_rule, SCENE)
+{
+    dlock_lock *lock = new_handle();
+    assert_yes(dlock_acquire(first_factory(), lock, "k", OPTIONS(.margin_ms = 5000)), lock);
+    assert_no(dlock_extend(lock, 5000 + 50 + 2), lock, DLOCK_ARGUMENT);
+    assert_says(dlock_why(lock), "the lease, minus 1 % and 2 ms for clock drift, must be longer");
+}

@@ -272,6 +272,28 @@ TEST(an_extend_is_lost_only_if_no_majority_can_have_the_lock)
     for_each_mixture(".dks", check_extend);
 }
 
+/* A server that was down during the acquire gets no extend, so it cannot fail one. */
+TEST(an_error_counts_enough_servers_to_explain_the_lack_of_a_majority)
+{
+    static const struct {
+        const char *before_acquire;
+        const char *before_extend;
+        const char *text;
+    } rows[] = {
+        {"...", "kk.", "2 of 3 servers failed, and 2 must agree. "},
+        {"k..", ".k.", "1 of 3 servers failed, 1 more did not hold the lock, and 2 must agree. "},
+        {"kh...", "..k..", "1 of 5 servers failed, 2 more did not hold the lock, and 3 must"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        dlock_lock *lock = &quorum_holder(rows[i].before_acquire, ONCE)->lock;
+        run(SETTLE);
+        strike(rows[i].before_extend);
+        assert_no(dlock_extend(lock, 0), lock, DLOCK_UNREACHABLE);
+        assert_mentions(dlock_why(lock)->text, rows[i].text);
+        quorum_end();
+    }
+}
+
 static void check_release(const char *servers)
 {
     struct call *call = struck_holder(servers);
