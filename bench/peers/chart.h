@@ -11,6 +11,22 @@
 
 namespace peers {
 
+/* More than six lines are hard to follow: dlock, its fastest rivals, and the best known ones. */
+constexpr const char *DRAWN_LIBRARIES[] = {"dlock",   "redis-plus-plus", "redsync-tuned",
+                                           "redsync", "redis-py",        "redisson-fair"};
+
+inline comparison drawn_part(const comparison &all)
+{
+    comparison part = all;
+    part.contestants.clear();
+    for (const char *name : DRAWN_LIBRARIES) {
+        if (const contestant *who = named(all, name)) {
+            part.contestants.push_back(*who);
+        }
+    }
+    return part;
+}
+
 struct panel {
     const char *title;
     const column *shown;
@@ -97,19 +113,15 @@ inline void set_styles_and_legend(FILE *gnuplot, const comparison &at)
           "wait that had not ended when the measurement did.' at screen 0.5,0.025 center\n",
           gnuplot);
     int line = 2;
-    for (const char *colour : {"#e69f00", "#0072b2", "#009e73", "#cc79a7", "#d55e00", "#56b4e9",
-                               "#808080", "#882255", "#332288", "#999933"}) {
+    for (const char *colour : {"#e69f00", "#0072b2", "#009e73", "#cc79a7", "#d55e00"}) {
         fprintf(gnuplot, "set style line %d linewidth 1.5 linecolor '%s' pointtype %d\n", line,
                 colour, line + 2);
         line++;
     }
 
-    const size_t in_a_row = 6;
     for (size_t i = 0; i < at.contestants.size(); i++) {
-        size_t row = i / in_a_row;
-        fprintf(gnuplot, "set label \"%s\" at screen %g,%g point linestyle %zu offset 1,-0.2\n",
-                at.contestants[i].name.c_str(), 0.07 + 0.155 * static_cast<double>(i % in_a_row),
-                0.105 - 0.035 * static_cast<double>(row), i + 1);
+        fprintf(gnuplot, "set label \"%s\" at screen %g,0.075 point linestyle %zu offset 1,-0.2\n",
+                at.contestants[i].name.c_str(), 0.07 + 0.155 * static_cast<double>(i), i + 1);
     }
 }
 
@@ -128,17 +140,13 @@ inline void plot_row(FILE *gnuplot, const results &found, const comparison &at)
 inline void plot_panels(FILE *gnuplot, const results &found)
 {
     set_styles_and_legend(gnuplot, found.loopback);
-    fputs("set multiplot layout 2,4 margins 0.085,0.97,0.22,0.9 spacing 0.065,0.07\n", gnuplot);
+    fputs("set multiplot layout 2,4 margins 0.085,0.97,0.19,0.9 spacing 0.065,0.07\n", gnuplot);
     plot_row(gnuplot, found, found.loopback);
     plot_row(gnuplot, found, found.delayed);
     fputs("unset multiplot\n", gnuplot);
 }
 
 constexpr size_t BARS_PROCESSES = 8;
-
-/* The README has room for six: dlock, its fastest rival, and the best known ones. */
-constexpr const char *BARS_LIBRARIES[] = {"dlock",    "redis-plus-plus", "redsync",
-                                          "redis-py", "redisson-fair",   "redisson"};
 
 inline double bar_length(const results &found, const contestant &who, const column &shown)
 {
@@ -155,26 +163,23 @@ inline void plot_bars(FILE *gnuplot, const results &found)
 {
     const comparison &at = found.delayed;
     fputs("$bars << END\n", gnuplot);
-    size_t bars = 0;
-    for (const char *name : BARS_LIBRARIES) {
-        if (const contestant *who = named(at, name)) {
-            fprintf(gnuplot, "%s %.0f %.0f\n", name, bar_length(found, *who, HANDOFFS),
-                    bar_length(found, *who, ACQUIRED));
-            bars++;
-        }
+    for (const contestant &who : at.contestants) {
+        fprintf(gnuplot, "%s %.0f %.0f\n", who.name.c_str(), bar_length(found, who, HANDOFFS),
+                bar_length(found, who, ACQUIRED));
     }
 
     fprintf(gnuplot,
             "END\nset title 'Acquisitions a second, %zu processes, round trip %.2f ms'\n"
-            "set key at screen 0.5,0.05 center horizontal Left reverse samplen 1 width -4\n"
+            "set key at screen 0.5,0.05 center maxrows 1 Left reverse samplen 1 width -4\n"
             "set border 0\nunset xtics\nset ytics scale 0\nset xrange [0:*]\nset bmargin 2\n"
-            "set rmargin 12\nset yrange [%zu - 0.5:-0.5]\nset style fill solid noborder\n",
-            BARS_PROCESSES, at.round_trip_ms, bars);
+            "set rmargin 19\nset yrange [%zu - 0.5:-0.5]\nset style fill solid noborder\n",
+            BARS_PROCESSES, at.round_trip_ms, at.contestants.size());
     fputs("plot $bars using ($2 / 2):0:($2 / 2):(0.35):ytic(1) with boxxyerror "
           "linecolor '#0072b2' title 'by another process (hand-offs)', "
           "'' using (($2 + $3) / 2):0:(($3 - $2) / 2):(0.35) with boxxyerror "
           "linecolor '#cccccc' title 'by the same process again', "
-          "'' using 3:0:(sprintf('%d of %d', $2, $3)) with labels left offset 0.5,0 notitle\n",
+          "'' using 3:0:(sprintf('%d (%d hand-offs)', $3, $2)) "
+          "with labels left offset 0.5,0 notitle\n",
           gnuplot);
 }
 
@@ -188,7 +193,10 @@ constexpr chart BARS = {"680,290", plot_bars};
 
 inline bool draw(const chart &wanted, const std::string &path, const results &found)
 {
-    return bench::draw(path, wanted.size, [&](FILE *gnuplot) { wanted.plot(gnuplot, found); });
+    results drawn = found;
+    drawn.loopback = drawn_part(found.loopback);
+    drawn.delayed = drawn_part(found.delayed);
+    return bench::draw(path, wanted.size, [&](FILE *gnuplot) { wanted.plot(gnuplot, drawn); });
 }
 
 }  // namespace peers
