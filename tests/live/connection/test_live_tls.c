@@ -3,6 +3,7 @@
 #define DLOCK_TLS
 #include "tests/harness/library.h"
 #include "tests/live/connection/peer.h"
+#include "tests/live/stack.h"
 #include "tests/harness/proxy/relay.h"
 #include "tests/harness/servers/servers.h"
 
@@ -75,6 +76,18 @@ TEST(locks_exclude_queue_and_are_handed_over)
         dlock_close(other);
         peer_stop(&peer);
     }
+}
+
+TEST(calls_with_tls_and_a_name_fit_a_small_stack)
+{
+    struct peer peer;
+    dlock_config config = *patient_config();
+    config.tls_ca_file = authority.file;
+    config.tls_cert_file = client_good.file;
+    config.tls_key_file = client_good.key_file;
+    peer_start(&peer, &server_good, "yes", "TLSv1.3");
+    assert_stack_suffices(peer.url, &config);
+    peer_stop(&peer);
 }
 
 /* The renewer is a thread, and reads and writes the same connection as who calls. */

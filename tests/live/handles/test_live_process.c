@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include "tests/harness/library.h"
 #include "tests/harness/random.h"
+#include "tests/live/stack.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -1038,6 +1039,15 @@ TEST(a_scope_releases_what_it_still_holds, LIVE)
         server_do(&live->server, "DEL k");
     }
     assert_gone(&live->server, "k");
+    live_end(live);
+}
+
+/* ---------------------------------------------------------------------------------------- stack */
+
+TEST(calls_fit_a_small_stack, LIVE)
+{
+    struct live *live = live_of(state);
+    assert_stack_suffices(live->server.url, patient_config());
     live_end(live);
 }
 
