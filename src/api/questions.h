@@ -5,6 +5,7 @@
 #include "machine/phases.h"
 #include "machine/hold.h"
 #include "run/waits.h"
+#include "run/lending.h"
 #include "api/handles.h"
 #include "api/verbs.h"
 #include "api/loop.h"
@@ -76,18 +77,23 @@ static bool dlocki_is_handle(const dlock_lock *lock)
 }
 
 /* The program may keep the pointer after dlock_close, so the reason is copied into the handle: only
- * once, and under the mutex, because on_lost and another thread may both ask. */
+ * once, and under the mutex, because on_lost and another thread may both ask.
+ * After dlocki_loss_defer, that copy is the result of a call, which on_lost must not get. */
 static const dlock_error *dlocki_loss_fetch(const dlock_lock *handle)
 {
+    bool is_in_on_lost = false;
     const dlocki_record *lock = dlocki_record_lock(handle, NULL);
     if (lock != NULL) {
         if (handle->_loss.code == DLOCK_OK && lock->_lost_why.code == DLOCK_LOST) {
             dlocki_writable(handle)->_loss = lock->_lost_why;
         }
+        is_in_on_lost = dlocki_is_told(lock->_factory, handle) && dlocki_is_telling(lock->_factory);
         dlocki_factory_unlock(lock->_factory);
     }
 
-    return handle->_loss.code != DLOCK_OK ? &handle->_loss : &dlocki_gone;
+    int code = handle->_loss.code;
+    bool has_reason = is_in_on_lost ? code == DLOCK_LOST : code != DLOCK_OK;
+    return has_reason ? &handle->_loss : &dlocki_gone;
 }
 
 DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)

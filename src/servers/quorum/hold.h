@@ -132,6 +132,29 @@ static bool dlocki_parts_may_have_left(const dlock_factory *factory, const dlock
            dlocki_delay_may_be_over(quorum->parent, factory->now);
 }
 
+/* Its server may have the lock, even if no reply or message has said so yet. */
+static bool dlocki_part_may_hold(const dlocki_record *part)
+{
+    bool may_be_granted =
+        DLOCKI_ACQUIRES(part->_phase) && (part->_unsure || part->_ticket != DLOCKI_TICKET_NONE);
+    return DLOCKI_HOLDS(part->_phase) || may_be_granted;
+}
+
+/* Gives up a part that cannot count. If a delayed release has ended the validity, that part may
+ * still have been in time for the call. So it counts as a failed server, and proves no loss. */
+static void dlocki_part_drop(dlock_factory *factory, dlocki_quorum *quorum, dlocki_record *part)
+{
+    bool is_unknown = dlocki_parts_may_have_left(factory, quorum) && dlocki_part_may_hold(part);
+    dlocki_part_end(part, true);
+    if (is_unknown) {
+        part->_asked = true;
+        part->_answer = false;
+        dlocki_say(&part->_why, DLOCK_UNREACHABLE, 0,
+                   "The delay ended before that server had confirmed the lock.");
+        part->_why.node = (int)(part - quorum->parts);
+    }
+}
+
 /* The parent holds the lock, and for no longer than a majority of its parts. */
 static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
 {
@@ -143,7 +166,7 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
         bool late = dlocki_part_is_late(quorum, part);
         parent->_cap_ms = dlocki_capped(part->_cap_ms, parent->_cap_ms);   /* to renew in time */
         if (late || (part->_phase == DLOCKI_PHASE_REST && part->_why.code != DLOCK_BUSY)) {
-            dlocki_part_end(part, true);
+            dlocki_part_drop(factory, quorum, part);
         }
     }
     extended =
@@ -183,9 +206,7 @@ static void dlocki_quorum_hold(dlock_factory *factory, dlocki_quorum *quorum)
 static void dlocki_quorum_release(dlocki_quorum *quorum)
 {
     DLOCKI_EACH_PART (part, quorum) {
-        bool may_be_granted =
-            DLOCKI_ACQUIRES(part->_phase) && (part->_unsure || part->_ticket != DLOCKI_TICKET_NONE);
-        if ((DLOCKI_HOLDS(part->_phase) || may_be_granted) && !dlocki_part_is_late(quorum, part)) {
+        if (dlocki_part_may_hold(part) && !dlocki_part_is_late(quorum, part)) {
             part->_asked = true;
             part->_expired_by = dlocki_most(part->_expired_by, quorum->parent->_expired_by);
             dlocki_part_call(part, DLOCKI_EVENT_RELEASE, 0);

@@ -203,10 +203,16 @@ TEST(a_delayed_release_without_any_reply_is_no_loss)
     results_end();
 }
 
+static void reason_is_loss(struct call *call)
+{
+    assert_int_equal(dlock_why(&call->lock)->code, DLOCK_LOST);
+}
+
 TEST(a_failed_delayed_release_keeps_on_lost)
 {
     for (int is_silent = 0; is_silent < 2; is_silent++) {
         struct call *holder = working_holder(RENEWED);
+        holder->on_lost = reason_is_loss;
         if (is_silent) {
             server_stops(&the_world);
         } else {
@@ -231,6 +237,19 @@ TEST(a_delayed_release_on_a_quorum_may_outlast_its_delay)
         run(BOUND);
         quorum_end();
     }
+}
+
+TEST(a_delay_that_ends_before_a_server_has_confirmed_its_grant_is_no_loss)
+{
+    quorum_begin("...", 2);
+    world_fault(&the_world, FAULT_MUTE, ASK);
+    dlock_lock *lock = &holder_in(0, ONCE)->lock;
+    strike("..d");
+    assert_stored("00.");
+
+    assert_no(dlock_release_after(lock, 1), lock, DLOCK_UNREACHABLE);
+    run(BOUND);
+    quorum_end();
 }
 
 TEST(a_repeated_release_on_a_quorum_finds_an_earlier_rival)
