@@ -4,10 +4,11 @@
 #define FUZZ_REPORTS_H
 
 #include "fuzz/fuzz.h"
+#include "tests/harness/enums.h"
 
 /* What one factory has reported so far. */
 struct reports {
-    uint64_t events[DLOCK_EVENT_MUTE + 1];   /* by kind, without releases that failed */
+    uint64_t events[EVENT_KINDS_END];   /* by kind, without releases that failed */
     uint64_t missed;
     dlock_stats stats;   /* at the last check */
 };
@@ -32,7 +33,7 @@ static inline void reports_code_check(const dlock_event *event)
 
 static inline void reports_event_add(struct reports *reports, const dlock_event *event)
 {
-    FUZZ_CHECK(event->kind >= DLOCK_EVENT_CONNECTED && event->kind <= DLOCK_EVENT_MUTE);
+    FUZZ_CHECK(event->kind >= DLOCK_EVENT_CONNECTED && event->kind < EVENT_KINDS_END);
     FUZZ_CHECK(event->node >= -1 && event->node < DLOCKI_NODES_MAX && event->elapsed_ms >= 0);
     reports_code_check(event);
 
@@ -97,7 +98,7 @@ static inline void reports_cause_check(const dlock_lock *lock)
     const bool has_none =
         dlock_is_pending(lock) || code == DLOCK_OK || code == DLOCK_LOST || code == DLOCK_TIMEOUT;
 
-    FUZZ_CHECK(cause >= DLOCK_CAUSE_NONE && cause <= DLOCK_CAUSE_FAILOVER);
+    FUZZ_CHECK(is_public_cause(cause));
     FUZZ_CHECK(!has_none || cause == DLOCK_CAUSE_NONE);
 }
 

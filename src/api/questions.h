@@ -1,6 +1,7 @@
 /* The questions about a handle that need no I/O, and the end of a scope. */
 #pragma once
 #include "base/config.h"
+#include "base/errors.h"
 #include "base/threads.h"
 #include "machine/phases.h"
 #include "machine/hold.h"
@@ -73,7 +74,8 @@ static bool dlocki_is_handle(const dlock_lock *lock)
 {
     const dlock_error *why = &lock->_result;
     return (unsigned)dlocki_load(&lock->_claim) <= DLOCKI_CLAIM_CANCELLED &&
-           (unsigned)why->code <= DLOCK_ARGUMENT && memchr(why->text, 0, sizeof why->text) != NULL;
+           (unsigned)why->code < DLOCKI_CODE_COUNT &&
+           memchr(why->text, 0, sizeof why->text) != NULL;
 }
 
 /* The program may keep the pointer after dlock_close, so the reason is copied into the handle: only

@@ -3,6 +3,11 @@
 #include "base/config.h"
 #include "base/scan.h"
 
+/* The codes are numbered from 0, without gaps. */
+#define DLOCKI_CODE(name, number, text) DLOCKI_CODE_##name,
+enum { DLOCK_CODES(DLOCKI_CODE) DLOCKI_CODE_COUNT };
+#undef DLOCKI_CODE
+
 #define DLOCKI_TEXT(name, number, text) \
     case number: \
         return text;

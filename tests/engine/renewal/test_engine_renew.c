@@ -1,6 +1,7 @@
 /* Whole calls on a scripted server: leases that are renewed until they are given back, or lost, and
  * what the program is told then. The clock is virtual, so that instants are exact. */
 #include "tests/engine/crowd.h"
+#include "tests/harness/enums.h"
 #include "tests/harness/scripted/scripted.h"
 
 enum { LATENCY = 5, EXPIRY = 3000, DRIFT = EXPIRY / 100 + 2, GRID = EXPIRY / 16 };
@@ -753,9 +754,9 @@ TEST(on_lost_may_call_whatever_it_likes)
 
 /* What a program's log and its login see. */
 static struct {
-    int told[DLOCK_EVENT_MUTE + 1];
-    int code[DLOCK_EVENT_MUTE + 1]; /* of the last one, and its text */
-    char text[DLOCK_EVENT_MUTE + 1][sizeof(((dlock_error *)NULL)->text)];
+    int told[EVENT_KINDS_END];
+    int code[EVENT_KINDS_END]; /* of the last one, and its text */
+    char text[EVENT_KINDS_END][sizeof(((dlock_error *)NULL)->text)];
     const char *wanted; /* a word: how many DISCONNECTED had it, on either side */
     int cuts[2];
     int logins;
