@@ -7,8 +7,8 @@
 #include "tests/engine/scene.h"
 
 enum {
-    PAUSE = 250 + SETTLE,       /* covers the longest pause between two attempts */
-    CHECK = 2500 + 2 * PAUSE,   /* covers a waiter's periodic check              */
+    PAUSE = 250 + SETTLE,                 /* covers the longest pause between two attempts */
+    CHECK = DLOCKI_LOOK_MS + 2 * PAUSE,   /* covers a waiter's periodic check              */
     BOUND = DLOCK_DEFAULT_CONNECT_TIMEOUT_MS + DLOCK_DEFAULT_COMMAND_TIMEOUT_MS
 };
 

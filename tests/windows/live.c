@@ -232,7 +232,7 @@ static void cancel_if_queued(void)
     }
 }
 
-/* The waiter's next check is in 2.5 s, but no single wait may be that long. */
+/* The waiter's next check is in DLOCKI_LOOK_MS, but no single wait may be that long. */
 static void cancel(void)
 {
     CHECK(dlock_acquire(rival, &other, "cancel", NULL));

@@ -3,6 +3,7 @@
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/sleeper.h"
+#include "stress/sim/world/kernel.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/world/world.h"
 
@@ -11,8 +12,7 @@ enum {
     POLL_US = 250000,
     TROUBLED_US = 2000000,   /* the same for who remembers that he could not connect         */
     REASK_US = 30000000,
-    LOOK_US = 2500000,       /* nobody in line relies on being told                          */
-    LOOKS_US = 10000000      /* which may be used up at once: all look when an inbox is new  */
+    EARLY_CHECKS = 4         /* are allowed, because all waiters check when an inbox is new  */
 };
 
 void judge_wait_begins(struct hand *hand)
@@ -73,7 +73,7 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
         hand->rests_until = world->now + least(pause, lease_us) * 49 / 50 - 5 * MS;
     }
     pause = least(pause + options->retry_jitter_ms * MS, lease_us);
-    pause = place > 0 ? least(pause, LOOK_US) : pause;
+    pause = place > 0 ? least(pause, waiter_check_us()) : pause;
     hand->asks_by = world->now + pause + pause / 50 + slack_us + STAGGER_US * place;
 }
 
@@ -83,8 +83,8 @@ void judge_pace(struct world *world, struct hand *hand, const struct scene *scen
     if (!scene->in_line || place == 0 || world->now >= hand->rests_until || !all_is_well(hand)) {
         return;
     }
-    *until = most(*until, world->now) + LOOK_US * 49 / 50;
-    if (*until > world->now + LOOKS_US) {
+    *until = most(*until, world->now) + waiter_check_us() * 49 / 50;
+    if (*until > world->now + EARLY_CHECKS * waiter_check_us()) {
         find(world, "client %d.%d looks after lock%d all the time", hand->client->number,
              hand->number, hand->key);
     }

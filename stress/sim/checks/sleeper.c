@@ -11,7 +11,11 @@
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/world/world.h"
 
-enum { WAKES_US = 3000000 };
+/* The next check, and time for its round trips. */
+static int64_t wakes_us(void)
+{
+    return waiter_check_us() + 500 * MS;
+}
 
 void judge_first(struct world *world, struct hand *hand, bool first)
 {
@@ -35,10 +39,10 @@ void judge_free(struct world *world, struct server *server, int lock)
         fits_at = holders_fit_at(
             &holders, place_in_line(queue, lock_owner(hand->lock)) == 1 ? hand->limit : 1);
         if (fits_at == 0 || holder_find(&holders, lock_owner(hand->lock)) != NULL) {
-            hand->wakes_by = least(hand->wakes_by, world->now + WAKES_US);
+            hand->wakes_by = least(hand->wakes_by, world->now + wakes_us());
         } else {
             int64_t lapses_at = server_true_time(world, server, fits_at);
-            hand->wakes_by = lapses_at < NEVER ? lapses_at + WAKES_US : NEVER;
+            hand->wakes_by = lapses_at < NEVER ? lapses_at + wakes_us() : NEVER;
         }
     }
 }
@@ -49,8 +53,8 @@ void judge_sleeper(struct world *world, struct hand *hand)
         return;
     }
     if (is_waiting(hand) && !hand->client->hurries && !is_hindered(world, hand, hand->first_at)) {
-        find(world, "client %d.%d sleeps beside lock%d, which has been free for %d s",
-             hand->client->number, hand->number, hand->key, (int)(WAKES_US / SECOND));
+        find(world, "client %d.%d sleeps beside lock%d, which has been free for %d ms",
+             hand->client->number, hand->number, hand->key, (int)(wakes_us() / MS));
     }
     judge_first(world, hand, false);
 }

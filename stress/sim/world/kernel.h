@@ -6,6 +6,9 @@
 
 dlock_factory *kernel_open(struct client *client, int server);
 
+/* The time between two checks of the first waiter in the queue. */
+int64_t waiter_check_us(void);
+
 /* Closes as a kernel does for a process that was killed. */
 void kernel_bury(struct client *client);
 

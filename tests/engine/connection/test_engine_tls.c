@@ -28,7 +28,7 @@ static struct crowd *two_begin(int version)
 
 /* One takes the lock, the other waits for it, is told that it is its own, and gives it back: on
  * three connections, and without asking the kernel again and again for nothing. By itself the
- * waiter would ask only after 2.5 s. */
+ * waiter would ask only after DLOCKI_LOOK_MS. */
 static void hand_off(struct crowd *crowd)
 {
     struct world *world = crowd->world;

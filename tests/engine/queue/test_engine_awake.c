@@ -18,7 +18,8 @@ static void routed_client_close(struct model *model, struct model_client *client
 #include <sys/epoll.h>
 
 /* Who has waited for three seconds is told one round trip later. */
-enum { LATENCY = 3, AT_ONCE = 3 * LATENCY, SOON = 3000, A_LOOK = 2500, A_PLACE = 20, SETTLED = 40 };
+enum { LATENCY = 3, AT_ONCE = 3 * LATENCY, SETTLED = 40 };
+enum { A_LOOK = DLOCKI_LOOK_MS, SOON = A_LOOK + 500, A_PLACE = 20 };
 
 static const dlock_options waits = {.expiry_ms = 3600000, .wait_ms = DLOCK_FOREVER};
 
@@ -328,8 +329,8 @@ TEST(asking_meanwhile_is_no_attempt)
     end(crowd);
 }
 
-/* What `count` who wait cost: each asks after 2.5 s, or its own expiry, and a little later than the
- * one in front. */
+/* What `count` who wait cost: each asks after A_LOOK, or its own expiry, and a little later than
+ * the one in front. */
 static int64_t looks(int count, int64_t expiry_ms, int64_t span)
 {
     int64_t asks = 0;
@@ -410,7 +411,8 @@ TEST(where_nobody_may_look_the_first_in_line_is_given_a_hint)
             int64_t freed;
             world_switches(crowd->world)->no_pubsub = true;
             line_up(crowd, WAITERS, &ways_to_wait[way]);
-            crowd_run(crowd, 617 * programs);
+            /* No waiter may check while the lock is free, or it would get the lock out of turn. */
+            crowd_run(crowd, (A_LOOK / 4 - 8) * programs);
             freed = crowd->world->now;
             ghost_release(crowd->world);
             crowd_until(crowd, WAITERS);

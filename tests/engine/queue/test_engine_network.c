@@ -244,7 +244,7 @@ TEST(a_lease_is_whole_when_one_is_told)
 TEST(a_lease_that_is_found_by_asking_is_whole_too)
 {
     int same = 0;
-    for (int64_t stood = STOOD; stood < STOOD + 5200; stood += 97) {
+    for (int64_t stood = STOOD; stood < STOOD + 2 * DLOCKI_LOOK_MS + 200; stood += 97) {
         struct crowd *crowd = begin(2);
         struct world *world = crowd->world;
         struct call *one;
@@ -257,7 +257,7 @@ TEST(a_lease_that_is_found_by_asking_is_whole_too)
         freed = world->now;
         world_fault(world, FAULT_DROP_REPLY, A_MESSAGE);
         ghost_release(world);
-        crowd_run(crowd, 2500 + 10 * LATENCY);
+        crowd_run(crowd, DLOCKI_LOOK_MS + 10 * LATENCY);
         same += one->told != 0 && one->told_at < freed + BRIEF;
         if (one->told == 0) { /* the other one has looked first */
             struct call *call = one;
@@ -321,7 +321,7 @@ static void is_served_like_before(struct crowd *crowd, const struct call *call)
 /* His machine was busy, and another one has the lock now. He still comes before who came later. */
 TEST(who_was_too_slow_keeps_his_place)
 {
-    for (int64_t stood = STOOD; stood < STOOD + 2600; stood += 173) {
+    for (int64_t stood = STOOD; stood < STOOD + DLOCKI_LOOK_MS + 100; stood += 173) {
         struct crowd *crowd = begin(3);
         struct world *world = crowd->world;
         struct call *slow;
@@ -414,7 +414,8 @@ TEST(who_is_far_away_is_served_the_second_time)
  * again, which is handed the lock just as it is retired. The lock then goes to the new owner. */
 TEST(what_the_old_owner_is_given_comes_to_the_new_one)
 {
-    enum { DELAY = 2700 };
+    /* The short lease ends just after the last of these checks. */
+    enum { CHECKS = (STOOD + BRIEF - 1) / DLOCKI_LOOK_MS + 1, DELAY = BRIEF + 700 };
     int twice = 0;
     for (int64_t at = LATENCY + 1; at < 5 * LATENCY; at++) {
         struct crowd *crowd = begin(2);
@@ -425,7 +426,7 @@ TEST(what_the_old_owner_is_given_comes_to_the_new_one)
         ghost_hold(world, "k", ENDLESS);
         call = in_line(crowd, 0, &waits);
         last = in_line(crowd, 1, &waits);
-        crowd_run(crowd, STOOD);
+        crowd_run(crowd, CHECKS * DLOCKI_LOOK_MS - BRIEF);
         memcpy(owner, record_of(&call->lock)->_owner, sizeof owner);
         world_fault(world, FAULT_DELAY, A_MESSAGE)->delay_ms = DELAY;
         ghost_release(world);
@@ -801,7 +802,7 @@ TEST(the_address_that_answered_is_tried_first)
 /* Else nobody would notice that a moment is over. */
 TEST(who_waits_asks_every_few_seconds_one_after_the_other)
 {
-    enum { WAITERS = 8, A_LOOK = 2500, A_PLACE = 20 };
+    enum { WAITERS = 8, A_LOOK = DLOCKI_LOOK_MS, A_PLACE = 20 };
     const struct seen *last[WAITERS] = {NULL};
     struct crowd *crowd = begin(WAITERS);
     struct world *world = crowd->world;
@@ -810,7 +811,7 @@ TEST(who_waits_asks_every_few_seconds_one_after_the_other)
     for (int i = 0; i < WAITERS; i++) {
         in_line(crowd, i, &waits)->on_done = crowd_pass_on;
     }
-    crowd_run(crowd, 60000);
+    crowd_run(crowd, 24 * A_LOOK);
     for (int i = 0; i < world->log_count; i++) {
         const struct seen *ask = &world->log[i];
         if (ask->kind == DLOCKI_COMMAND_ASK && ask->place > 0) {

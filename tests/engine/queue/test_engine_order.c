@@ -270,7 +270,7 @@ TEST(a_hundred_waiters_of_a_dead_holder_are_no_herd)
     }
     assert_int_equal(holder, 0);
     assert_in_range(crowd->calls[0].told_at - began, 3000, 3020);
-    for (int64_t at = began + 2400; at < world->now; at += 100) {
+    for (int64_t at = began + DLOCKI_LOOK_MS - 100; at < world->now; at += 100) {
         asks = seen_between(world, DLOCKI_COMMAND_ASK, at, at + 100);
         most = asks > most ? asks : most;
     }

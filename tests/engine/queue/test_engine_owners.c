@@ -266,9 +266,10 @@ TEST(a_lock_that_the_server_denies_is_undone_only_if_it_had_a_ticket)
 TEST(a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed)
 {
     enum { DATED, CLOCK_SET, RECONNECTED, WAYS };
+    enum { BEFORE_CHECK = DLOCKI_LOOK_MS - 500 };
     for (int way = 0; way < WAYS; way++) {
         struct call *call = scene_waiter(&waits);
-        run(seen_last(ASK)->at + 2000 - the_world.now);
+        run(seen_last(ASK)->at + BEFORE_CHECK - the_world.now);
         the_world.jump_ms = way == CLOCK_SET ? 500 : 0;
         if (way == RECONNECTED) {
             world_cut_commands(&the_world);
@@ -279,7 +280,7 @@ TEST(a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed)
         assert_int_equal(seen_count(EXTEND), way == CLOCK_SET);
         assert_int_equal(seen_count(DLOCKI_COMMAND_ADOPT), way == RECONNECTED);
         assert_int_equal(dlock_remaining_ms(&call->lock),
-                         VALID - TRIP - (way == DATED ? 2000 / 100 + 1 : 0));
+                         VALID - TRIP - (way == DATED ? BEFORE_CHECK / 100 + 1 : 0));
         scene_end();
     }
 }

@@ -8,24 +8,41 @@ static int64_t next_pause(void)
     return seen_next(ASK)->at - from - TRIP;
 }
 
+/* Only this test has the number. The others derive their times from the constant. */
+TEST(a_waiter_checks_as_often_as_the_manual_says)
+{
+    enum { DOCUMENTED_MS = 2500 };
+    ghost_hold(crowd_begin(1, LATENCY)->world, "k", AGES);
+    start(&(dlock_options){.wait_ms = AGES});
+    int pause = (int)next_pause();
+    scene_end();
+    if (pause != DOCUMENTED_MS) {
+        fail_msg("A waiter checks every %d ms, not %d. If you have changed DLOCKI_LOOK_MS, update "
+                 "this test, docs/reference.md, docs/contributing/protocol.md, and docs/servers.md "
+                 "with its figures from bench/idle.sh.",
+                 pause, DOCUMENTED_MS);
+    }
+}
+
 TEST(the_pause_follows_the_options_the_place_and_the_holder)
 {
+    enum { THIRD_PLACE = DLOCKI_LOOK_MS + 40 };
     static const struct {
         dlock_options options;
         int ahead;
         bool foreign;
         int64_t least, most;
     } cases[] = {
-        {{.wait_ms = AGES}, 0, false, 2500, 2500},
-        {{.wait_ms = AGES}, 2, false, 2540, 2540},
+        {{.wait_ms = AGES}, 0, false, DLOCKI_LOOK_MS, DLOCKI_LOOK_MS},
+        {{.wait_ms = AGES}, 2, false, THIRD_PLACE, THIRD_PLACE},
         {{.wait_ms = AGES, .expiry_ms = 700}, 2, false, 740, 740},
-        {{.wait_ms = AGES, .retry_jitter_ms = 1000}, 0, false, 2500, 2500},
+        {{.wait_ms = AGES, .retry_jitter_ms = 1000}, 0, false, DLOCKI_LOOK_MS, DLOCKI_LOOK_MS},
         {{.wait_ms = AGES, .retry_delay_ms = 300}, 0, false, 300, 300},
         {{.wait_ms = AGES, .retry_delay_ms = 300, .retry_jitter_ms = 50}, 0, false, 300, 350},
-        {{.wait_ms = AGES, .retry_delay_ms = 30000}, 2, false, 2540, 2540},
+        {{.wait_ms = AGES, .retry_delay_ms = 30000}, 2, false, THIRD_PLACE, THIRD_PLACE},
         {{.wait_ms = AGES, .no_queue = true}, 0, false, 50, 250},
         {{.retry_count = 1000}, 0, false, 50, 250},
-        {{.retry_count = DLOCK_FOREVER}, 0, false, 2500, 2500},
+        {{.retry_count = DLOCK_FOREVER}, 0, false, DLOCKI_LOOK_MS, DLOCKI_LOOK_MS},
         {{.wait_ms = AGES}, 0, true, 50, 250},
         {{.wait_ms = AGES}, 10, true, 250, 450},
         {{.wait_ms = AGES, .retry_delay_ms = 300}, 2, true, 300, 300},
@@ -203,9 +220,9 @@ TEST(the_last_reply_decides_between_busy_and_unreachable)
 TEST(a_wait_that_ends_in_a_long_silence_is_unreachable)
 {
     for (int silence = 100; silence <= 400; silence += 300) {
-        struct call *call = scene_waiter(&(dlock_options){.wait_ms = 2500 + silence});
+        struct call *call = scene_waiter(&(dlock_options){.wait_ms = DLOCKI_LOOK_MS + silence});
         world_fault(&the_world, FAULT_STOP, ASK)->delay_ms = 500;
-        run(3100);
+        run(DLOCKI_LOOK_MS + 600);
         assert_no(call->answer, &call->lock, silence < 250 ? DLOCK_TIMEOUT : DLOCK_UNREACHABLE);
         scene_end();
     }

@@ -534,7 +534,7 @@ TEST(a_silent_inbox_is_found_out_and_replaced)
     call = crowd_acquire(crowd, 0, "k", &options);
     crowd_run(crowd, 30);
     other = crowd_acquire(crowd, 0, "j", &options);
-    crowd_run(crowd, 2000);
+    crowd_run(crowd, DLOCKI_LOOK_MS - 500);
     world_fault(world, FAULT_DEAF, A_MESSAGE);
     ghost_release(world);
     crowd_until(crowd, 1);

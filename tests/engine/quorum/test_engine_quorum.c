@@ -562,7 +562,7 @@ TEST(auto_renew_acquires_the_missing_servers)
         struct call *call =
             quorum_holder(scenes[i / 2][0], WITH(.auto_renew = true, .no_queue = i % 2));
         run(LEASE);
-        assert_in_range(several_seen(0, ASK), 0, 5);
+        assert_in_range(several_seen(0, ASK), 0, 2 + (LEASE - 1) / DLOCKI_LOOK_MS);
         strike(scenes[i / 2][1]);
         run(LEASE / 3 + RECONNECT);
         assert_stored("00000");

@@ -58,7 +58,8 @@ TEST(waiters_keep_their_order_when_a_minority_fails)
         struct call *first = waiting_in(1, PATIENT);
         strike(faults[i / 2]);
         struct call *second = waiting_in(2, PATIENT);
-        run(i % 2 == 0 ? 0 : 2 * CHECK);   /* after a long wait, the first lease is short */
+        /* After a long wait, the first lease is short. */
+        run(i % 2 == 0 ? 0 : 2 * DLOCKI_LONG_WAIT_US / 1000);
         assert_hands_over(SETTLE, holder, first);
         assert_true(dlock_remaining_ms(&first->lock) > LEASE / 2);
         assert_hands_over(SETTLE, first, second);

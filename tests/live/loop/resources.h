@@ -232,8 +232,8 @@ TEST(a_thousand_that_wait_in_one_thread_are_served_in_order, LIVE)
     loop_soon(live->factory, &live->server, "EXISTS k {k}:queue", 0);
     loop_debts(live->factory);
     int64_t spent = server_scripts(&live->server) - scripts;
-    /* A waiter sends one more command for every 2.5 s that it waits. */
-    assert_in_range(spent, COUNT + 1, COUNT * 3 / 2 + (now_ms() - start) / 2500 * COUNT);
+    /* A waiter sends one more command for each of its periodic checks. */
+    assert_in_range(spent, COUNT + 1, COUNT * 3 / 2 + (now_ms() - start) / DLOCKI_LOOK_MS * COUNT);
     assert_int_equal(server_info(&live->server, "stats", "total_connections_received"),
                      connections + 2);
     assert_int_equal(stats_of(live->factory).handed_over, COUNT);

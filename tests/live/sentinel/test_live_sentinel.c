@@ -431,7 +431,7 @@ TEST(the_death_of_the_master_leaves_the_line_as_it_was, FLEET)
     end(scene);
 }
 
-/* Who waits asks again every 2.5 s by himself. Of so many, each at its own time, one would come
+/* A waiter also checks every DLOCKI_LOOK_MS. Of so many, each at its own time, one would come
  * late if they were not told. */
 TEST(who_waits_is_told_that_the_master_changed, FLEET)
 {
