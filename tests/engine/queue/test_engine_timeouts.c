@@ -99,11 +99,15 @@ TEST(a_last_retry_takes_a_seat_whose_lease_has_ended)
     crowd_take(&the_crowd, 0, "k", &(dlock_options){.holders = 2});
     dlock_forget(
         &crowd_take(&the_crowd, 0, "k", &(dlock_options){.holders = 2, .expiry_ms = WAIT})->lock);
+    int64_t ends_at = the_world.now + WAIT;
 
     callers_come(LONG_LINE, 0, &(dlock_options){.wait_ms = WAIT / 4, .holders = 2});
     run(FAR);
+
+    /* The retry is due when the lease ends, so its step-out replaces the waiter's check. */
+    int64_t delay_ms = ends_at - the_world.now - FAR;
     struct call *first =
-        ask_for(0, &(dlock_options){.retry_count = 1, .retry_delay_ms = LEASE, .holders = 2});
+        ask_for(0, &(dlock_options){.retry_count = 1, .retry_delay_ms = delay_ms, .holders = 2});
     run(FAR);
     callers_come(LONG_LINE, 0, &waits);
 
