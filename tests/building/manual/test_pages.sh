@@ -118,6 +118,7 @@ check 'the sample mutant exists' quotes docs/contributing/testing.md default-exp
 table() { sed -n "/^| $2 |/,/^\$/p" "$1" | tr -d '*' | sed '1,2d; /^$/d; s/^| //; s/ *| */|/g'; }
 measured() { table docs/performance.md "$1"; }
 cell() { grep "^$1" | cut -d '|' -f "$2"; } # ROW COLUMN
+range() { grep -o '[0-9.]\+' | sort -n | xargs | sed 's/ \(.* \)*/ to /'; }
 as_one_line() { tr -s '\n ' ' ' <"$1"; }
 
 # states PAGE WHAT FIGURE: the page has this figure. The sentence around it may change.
@@ -129,7 +130,7 @@ states() {
 states README.md 'cost without contention' "$(measured 'acquire + release' | cell 'dlock|' 2) us"
 states README.md 'baseline' "$(measured 'acquire + release' | cell baseline 2) us"
 states README.md "server's time for one caller" \
-    "$(measured condition | cell 'one caller' 5 | sort -n | xargs | sed 's/ / to /') times"
+    "$(measured condition | cell 'one caller' 5 | range) times"
 states README.md "server's time in a pipeline" "$(measured condition | cell '100 keys' 5) times"
 states README.md "server's time with waiters" "$(measured condition | cell '.* wait|' 5) times"
 
@@ -140,8 +141,10 @@ same_set "the README's table has the measured figures" "$(shown)" \
     "$(measured_of_shown | cut -d '|' -f 1,2,4,6)"
 none 'that table has the two fastest rivals' "$(measured library | grep -v '^dlock' |
     sort -t '|' -k 2rn | head -n 2 | names | grep -vxF "$(shown | names)")"
+
+labels() { grep -o '>[a-z-]\+<' docs/hand-offs.svg | tr -d '><'; }
 same_set "the README's picture has the libraries of that table" "$(shown | names)" \
-    "$(grep -o '>[a-z-]\+<' docs/hand-offs.svg | tr -d '><' | grep -xF "$(measured library | names)")"
+    "$(labels | grep -xF "$(measured library | names)")"
 
 # The table rounds a small figure to a tenth, so only the larger ones must equal the picture's.
 most_hand_offs() { sort -k 2rn | head -n 4; }
