@@ -105,7 +105,7 @@ TEST(a_last_retry_takes_a_seat_whose_lease_has_ended)
     run(FAR);
 
     /* The retry is due when the lease ends, so its step-out replaces the waiter's check. */
-    int64_t delay_ms = ends_at - the_world.now - FAR;
+    int32_t delay_ms = (int32_t)(ends_at - the_world.now - FAR);
     struct call *first =
         ask_for(0, &(dlock_options){.retry_count = 1, .retry_delay_ms = delay_ms, .holders = 2});
     run(FAR);
