@@ -68,6 +68,13 @@ def use_several_keys():
     raises(ValueError, locks.acquire_all, ["from", "from"])
 
 
+def use_own_key():
+    with locks.acquire("invoice") as lock:
+        lock.key = "a name of the program's"
+        assert lock.key == "a name of the program's" and locks.locked("invoice")
+    assert not locks.locked("invoice")
+
+
 def use_inspect():
     with locks.acquire("backup", label="nightly", lease=60) as lock:
         info = locks.inspect("backup")
@@ -111,6 +118,7 @@ use_mutex()
 use_threads()
 use_keep()
 use_several_keys()
+use_own_key()
 use_inspect()
 use_settings()
 asyncio.run(use_asyncio())
