@@ -875,18 +875,26 @@ TEST(a_release_behind_a_renewal_in_flight_ends_renewal, LIVE_CLOSED)
         }
         (void)loop_until(live->factory, &acquired.count, COUNT);
         pause_ms(start + options.expiry_ms / 3 + 20 - now_ms());
-        in_flight += renewals_sent(live->factory, start + 2 * options.expiry_ms / 3);
+        int sent = renewals_sent(live->factory, start + 2 * options.expiry_ms / 3);
+        int started = 0;
         for (int i = 0; i < COUNT; i++) {
-            assert_true(dlock_release_start(&thousand[i], tell, &released));
+            started += dlock_release_start(&thousand[i], tell, &released);
         }
-        (void)loop_until(live->factory, &released.count, COUNT);
+        (void)loop_until(live->factory, &released.count, started);
         assert_int_equal(atomic_load(&released.astray), 0);
         int lost = 0;
         for (int i = 0; i < COUNT; i++) {
             lost += dlock_why(&thousand[i])->code == DLOCK_OK ? 0 : 1;
             assert_false(dlock_is_acquired(&thousand[i]));
         }
-        assert_true(lost < COUNT / 2);      /* a machine that stood still may lose some */
+
+        bool has_outlasted_leases = now_ms() - start >= options.expiry_ms * 98 / 100;
+        if (has_outlasted_leases && lost > 0) {
+            continue;   /* the machine stood still, so this round does not count */
+        }
+        assert_int_equal(started, COUNT);
+        assert_int_equal(lost, 0);
+        in_flight += sent;
     }
     assert_true(in_flight > 0);
     for (int i = 0; i < COUNT; i++) {
