@@ -42,6 +42,7 @@ void release_note_call(struct hand *hand)
     struct release *release = &hand->release;
     if (lock_state(hand->lock) == STATE_OWED) {   /* it continues a call that has failed */
         release->is_repeated = true;
+        release->is_called_again = true;
         release->delayed_until = 0;
         return;
     }
@@ -151,9 +152,16 @@ static bool shows_rival(const struct hand *hand, const struct release_part *part
     return distance_us + CLEARLY_US < held_us - held_us / 100;
 }
 
+/* On a quorum, a second call only waits for the debts of the first, and those carry no fence. */
+static bool may_read_fence(const struct hand *hand)
+{
+    return hand->client->world->quorum.need == 0 || !hand->release.is_called_again;
+}
+
 static bool is_plainly_lost(const struct hand *hand, const struct release_part *part)
 {
-    bool can_tell = !hand->release.is_repeated || shows_rival(hand, part);
+    bool sees_rival = may_read_fence(hand) && shows_rival(hand, part);
+    bool can_tell = !hand->release.is_repeated || sees_rival;
     return !part->has_lasted && !part->is_unclear && can_tell;
 }
 

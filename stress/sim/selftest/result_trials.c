@@ -169,6 +169,25 @@ static bool releases_a_minority(struct world *world, bool excuse)
     return ends_with(hand, DLOCK_OK);
 }
 
+/* Each server's fence shows a rival that came a second before the first call. */
+static bool repeats_after_a_rival(struct world *world, bool is_called_again)
+{
+    struct hand *hand = release_call(world);
+    hand->release.is_repeated = true;
+    hand->release.is_called_again = is_called_again;
+    for (int i = 0; i < world->server_count; i++) {
+        hand->release.parts[i].rival_age_us = SECOND;
+        hand->release.parts[i].rival_fence = hand->release.fence + 4 * SECOND;
+    }
+    return ends_with(hand, DLOCK_OK);
+}
+
+static bool calls_again_on_one_server(struct world *world, bool excuse)
+{
+    world->quorum.need = excuse ? world->quorum.need : 0;
+    return repeats_after_a_rival(world, true);
+}
+
 static bool fails_open_without_a_login(struct world *world, bool excuse)
 {
     struct hand *hand = &world->clients[0].hands[0];
@@ -195,5 +214,7 @@ const struct trial result_trials[] = {
 const struct trial quorum_result_trials[] = {
     {reports_a_lost_majority, "the stored majority that it reports as lost was no longer valid"},
     {releases_a_minority, "the release that returns true has found a majority"},
+    {repeats_after_a_rival, "the release that ignores a rival on a quorum is a second call"},
+    {calls_again_on_one_server, "the second call that ignores a rival is on a quorum"},
     {NULL, NULL},
 };
