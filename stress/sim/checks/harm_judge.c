@@ -156,6 +156,25 @@ void judge_harm_close(struct world *world, const struct socket *socket)
 
 /* --------------------------------------------------------------------------------------- losses */
 
+/* A delayed release that may have run ends the validity with its delay, even if the call fails. The
+ * client subtracts its margin and 1 % plus 2 ms, counts whole milliseconds, and may be 1 % fast. */
+static int64_t capped_by_delay(const struct hand *hand, int64_t valid_until)
+{
+    const struct release *release = &hand->release;
+    if (hand->doing != LEAVING || release->delayed_until == 0) {
+        return valid_until;
+    }
+
+    int64_t delay_us = release->delayed_until - release->called_at;
+    int64_t early_us = hand->options.margin_ms * MS + delay_us / 50 + 4 * MS;
+    return least(valid_until, release->delayed_until - early_us);
+}
+
+void judge_harm_delay(struct hand *hand)
+{
+    hand->replica_until = capped_by_delay(hand, hand->replica_until);
+}
+
 void judge_replica_command(struct world *world, const struct order *order)
 {
     bool continues = order->command == COMMAND_EXTEND || order->command == COMMAND_GIVE_BACK;
@@ -164,7 +183,8 @@ void judge_replica_command(struct world *world, const struct order *order)
         return;
     }
 
-    hand->replica_until = hand->doing == LEAVING ? hand->valid_before : lock_valid_until(hand);
+    int64_t valid_until = hand->doing == LEAVING ? hand->valid_before : lock_valid_until(hand);
+    hand->replica_until = capped_by_delay(hand, valid_until);
     world->counts->harm.replica_asks += world->now < hand->replica_until;
 }
 

@@ -399,6 +399,7 @@ static void hand_release_after(struct hand *hand)
     world->counts->delayed_releases++;
     hand->release.delayed_until = world->now + delay_ms * MS;
 
+    judge_harm_delay(hand);
     judge_forgotten(hand);
     hand_told(hand->lock, dlock_release_after(hand->lock, delay_ms), hand);
 }

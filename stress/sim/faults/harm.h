@@ -88,6 +88,9 @@ void judge_harm_reply(struct world *world, struct socket *socket, const struct o
 /* An empty replica has got a command. */
 void judge_replica_command(struct world *world, const struct order *order);
 
+/* The hand calls dlock_release_after. */
+void judge_harm_delay(struct hand *hand);
+
 /* The client closes a connection. */
 void judge_harm_close(struct world *world, const struct socket *socket);
 

@@ -3,6 +3,7 @@
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/checks/excuses.h"
+#include "stress/sim/checks/renewal.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/world/world.h"
@@ -135,6 +136,47 @@ static bool releases_at_a_replica(struct world *world, bool excuse)
     return world->broken;
 }
 
+/* The lock is valid for another second, and an empty replica gets the command of a call. */
+static struct hand *asks_a_replica(struct world *world, int64_t delayed_until)
+{
+    struct hand *hand = &world->clients[0].hands[0];
+    lock_pretend(hand, OWNER);
+    hand->doing = LEAVING;
+    hand->valid_before = world->now + SECOND;
+    hand->release = (struct release){.called_at = world->now, .delayed_until = delayed_until};
+
+    judge_replica_command(world, &(struct order){.command = COMMAND_EXTEND, .owner = OWNER});
+    return hand;
+}
+
+static bool delays_at_a_replica(struct world *world, bool excuse)
+{
+    const struct hand *hand = asks_a_replica(world, world->now + 100 * MS);
+    world->now += (excuse ? 97 : 90) * MS;
+    judge_harm_loss(world, hand);
+    return world->broken;
+}
+
+static bool delays_after_a_replica(struct world *world, bool excuse)
+{
+    struct hand *hand = asks_a_replica(world, world->now + SECOND);
+    hand->release.delayed_until = world->now + (excuse ? 10 : 100) * MS;
+    judge_harm_delay(hand);
+
+    world->now += 20 * MS;
+    judge_harm_loss(world, hand);
+    return world->broken;
+}
+
+static bool reports_a_loss_after_a_delay(struct world *world, bool excuse)
+{
+    struct hand *hand = asks_a_replica(world, world->now + 10 * MS);
+    world->now += 20 * MS;
+    hand->lock->_result.code = excuse ? DLOCK_UNREACHABLE : DLOCK_LOST;
+    judge_lease_after_call(world, hand, LEAVING, false);
+    return world->broken;
+}
+
 /* ------------------------------------------------------------------------------------- acquires */
 
 static bool acquires_at_a_missing_address(struct world *world, bool excuse)
@@ -237,6 +279,9 @@ const struct trial harm_trials[] = {
     {meets_the_known_limit, "the run in which a foreign sentinel costs it a lock is not strict"},
     {fails_to_extend, "the lease that it cannot extend on a working connection is about to end"},
     {releases_at_a_replica, "the lock that a replica does not know has expired"},
+    {delays_at_a_replica, "the delay of its release at a replica is over when it loses the lock"},
+    {delays_after_a_replica, "the delay of a later release is over when it loses that lock"},
+    {reports_a_loss_after_a_delay, "the result of that delayed release is not LOST"},
     {acquires_at_a_missing_address, "an answer within 30 s had the address at which it acquires"},
     {is_refused, "the login that it reports as refused was not its scout's"},
     {skips_a_login, "the slow login that it gives up has had the whole timeout"},
