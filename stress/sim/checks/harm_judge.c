@@ -140,9 +140,48 @@ static void judge_slow_login(struct world *world, const struct socket *socket)
     }
 }
 
+/* The host in the client's latest vote from this sentinel, on an open connection; -1: none. */
+static int host_named_by(const struct client *client, int server)
+{
+    struct news latest = {.host = -1};
+    for (int i = 0; i < client->world->socket_count; i++) {
+        const struct socket *socket = &client->world->sockets[i];
+        bool is_its_own = socket->open && socket->client == client->number;
+        if (is_its_own && socket->server == server && socket->vote.read_at > latest.read_at) {
+            latest = socket->vote;
+        }
+    }
+    return latest.host;
+}
+
+/* A client trusts the sentinels that it reaches, even a minority. If it may not read epochs, it
+ * cannot tell that they have missed a failover, and so it leaves the real master. */
+static bool reaches_only_outdated_sentinels(const struct client *client)
+{
+    const struct world *world = client->world;
+    if (!world->fleet.stands || !client->no_epoch) {
+        return false;
+    }
+
+    int outdated = 0;
+    int unreachable = 0;
+    for (int server = SENTINEL; server < SENTINEL + SENTINELS; server++) {
+        int host = host_named_by(client, server);
+        outdated += host >= 0 && host != world->fleet.master;
+        unreachable += host < 0 && client->hindered_until[server] >= world->now;
+    }
+    return outdated > 0 && outdated + unreachable == SENTINELS;
+}
+
+static bool has_reason_to_close(const struct world *world, const struct socket *socket)
+{
+    return !leads_to_master(socket) ||
+           reaches_only_outdated_sentinels(&world->clients[socket->client]);
+}
+
 void judge_harm_close(struct world *world, const struct socket *socket)
 {
-    if (socket->route.has_worked && !leads_to_master(socket)) {
+    if (socket->route.has_worked && has_reason_to_close(world, socket)) {
         int server = socket->server == OLD_MASTER ? 0 : socket->server;
         world->clients[socket->client].works_since[server] = 0;
     }

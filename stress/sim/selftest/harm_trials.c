@@ -177,6 +177,44 @@ static bool reports_a_loss_after_a_delay(struct world *world, bool excuse)
     return world->broken;
 }
 
+/* ------------------------------------------------------------------------------------ sentinels */
+
+static void read_a_vote(struct world *world, int sentinel, int host)
+{
+    struct socket *socket = dial(world, (struct address){.pod = HOSTS + sentinel}, ROLE_COMMANDS);
+    socket->vote = (struct news){.host = host, .replaced = -1, .read_at = world->now};
+}
+
+/* The first sentinel names another host, and this many of the others cannot be reached. */
+static bool follows_one_sentinel(struct world *world, bool no_epoch, int unreachable)
+{
+    world->clients[0].no_epoch = no_epoch;
+    read_a_vote(world, 0, 1);
+    for (int i = 1; i <= unreachable; i++) {
+        hinder_dial(world, 0, SENTINEL + i, world->now + 2 * SECOND);
+    }
+
+    world->now += SECOND;   /* writes no longer wait for a vote */
+    give_up(world, hold(world));
+    return is_blamed_for_a_loss(world);
+}
+
+static bool follows_a_lower_epoch(struct world *world, bool excuse)
+{
+    return follows_one_sentinel(world, excuse, 2);
+}
+
+static bool skips_a_sentinel(struct world *world, bool excuse)
+{
+    return follows_one_sentinel(world, true, excuse ? 2 : 1);
+}
+
+static bool overrules_a_sentinel(struct world *world, bool excuse)
+{
+    read_a_vote(world, 1, excuse ? 1 : world->fleet.master);
+    return follows_one_sentinel(world, true, 2);
+}
+
 /* ------------------------------------------------------------------------------------- acquires */
 
 static bool acquires_at_a_missing_address(struct world *world, bool excuse)
@@ -290,5 +328,12 @@ const struct trial harm_trials[] = {
     {stays_at_the_same_server, "the new address that it does not move to sees its subscription"},
     {stays_away_from_a_replica, "the new address that it does not move to is a replica"},
     {locks_on_a_connection, "the connection on which it acquires is not a scout"},
+    {NULL, NULL},
+};
+
+const struct trial sentinel_harm_trials[] = {
+    {follows_a_lower_epoch, "it may not read the epoch of the sentinel that costs it a lock"},
+    {skips_a_sentinel, "it can reach only the outdated sentinel that costs it a lock"},
+    {overrules_a_sentinel, "no connected sentinel names the master that it leaves with a lock"},
     {NULL, NULL},
 };

@@ -582,6 +582,7 @@ bool trials_run(struct world *world, FILE *out)
     all &= trials_try(world, KIND_PLAIN, names_trials, out);
     all &= trials_try(world, KIND_SENTINELS, sentinel_names_trials, out);
     all &= trials_try(world, KIND_PLAIN, harm_trials, out);
+    all &= trials_try(world, KIND_SENTINELS, sentinel_harm_trials, out);
     all &= trials_try(world, KIND_PLAIN, result_trials, out);
     all &= trials_try(world, KIND_PLAIN, retry_trials, out);
     all &= trials_try(world, KIND_PLAIN, recovery_trials, out);

@@ -13,6 +13,7 @@ extern const struct trial quorum_trials[];
 extern const struct trial names_trials[];
 extern const struct trial sentinel_names_trials[];
 extern const struct trial harm_trials[];
+extern const struct trial sentinel_harm_trials[];
 extern const struct trial tls_trials[];
 extern const struct trial service_trials[];
 extern const struct trial result_trials[];
