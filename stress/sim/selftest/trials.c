@@ -487,6 +487,49 @@ static bool has_an_unknown_lease(struct world *world, bool excuse)
     return kept_until(world, server, 0, owner) > 0 && !was_left(world, owner);
 }
 
+/* The queue is a string, and the release of a ticket gets the error reply of this command. */
+static void release_at_other_data(struct world *world, const char *owner, const char *command)
+{
+    struct server *server = &world->servers[0];
+    struct order order = {.command = COMMAND_GIVE_BACK, .has_ticket = true};
+    struct scene scene;
+    (void)snprintf(order.owner, sizeof order.owner, "%s", owner);
+    server_obey(world, server, 3, (const char *const[]){"SET", "{lock0}:queue", "other data"});
+
+    judge_before(world, server, &order, &scene);
+    server_obey(world, server, 3, (const char *const[]){command, "{lock0}:queue", owner});
+    judge_after(world, server, dial(world, 0), &order, &scene);
+    server_obey(world, server, 2, (const char *const[]){"DEL", "{lock0}:queue"});
+}
+
+/* The client has closed its factory, and the ticket is stored again. */
+static bool leaves_a_ticket(struct world *world, const char *command, bool fails_over)
+{
+    static const char ticket[] = "dl1-0123456789abcdef0123456789abcdef 1000 g";
+    char owner[OWNER_LENGTH + 1];
+    (void)snprintf(owner, sizeof owner, "%.*s", OWNER_LENGTH, ticket);
+    release_at_other_data(world, owner, command);
+    if (fails_over) {
+        fail_over(world);
+    }
+
+    server_obey(world, &world->servers[0], 4,
+                (const char *const[]){"ZADD", "{lock0}:queue", "1", ticket});
+    world->home_numbers[world->home_count++] = owner_factory(owner);
+    judge_end(world);
+    return strstr(world->finding, "stands in line") != NULL;
+}
+
+static bool leaves_a_replaced_ticket(struct world *world, bool excuse)
+{
+    return leaves_a_ticket(world, "ZREM", excuse);
+}
+
+static bool gives_up_a_release(struct world *world, bool excuse)
+{
+    return leaves_a_ticket(world, excuse ? "ZREM" : "UNKNOWN", true);
+}
+
 static bool loses_a_moving_lock(struct world *world, bool excuse)
 {
     struct hand *hand = &world->clients[0].hands[0];
@@ -538,6 +581,8 @@ static const struct trial fleet_trials[] = {
     {fails_to_adopt, "the lock that it cannot adopt has expired"},
     {adopts, "the lock that it adopts keeps its fence"},
     {has_an_unknown_lease, "the lease that it does not know of had expired before a clock step"},
+    {leaves_a_replaced_ticket, "a failover has brought back the ticket that other data replaced"},
+    {gives_up_a_release, "the release of that ticket was refused because of those data"},
     {NULL, NULL},
 };
 
