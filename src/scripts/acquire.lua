@@ -29,7 +29,9 @@ local busy = holder and holder ~= owner
 -- The lock has expired while clients were waiting. They come first.
 if popped and popped[1] then
   local serve_queue = include 'shared/serve_queue'
-  local stop, count = serve_queue(popped, DLOCKI_DEAD_ASK, now, nil, owner, true)
+  local warn_first = include 'shared/warn_first'
+  local stop, count, due = serve_queue(popped, DLOCKI_DEAD_ASK, now, nil, owner, true)
+  warn_first(due, count > 0, owner)
   if stop == 'taken' or count > 0 then
     busy = true
   elseif stop == 'more' then

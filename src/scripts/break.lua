@@ -8,6 +8,7 @@ local mark, span = ARGV[1] ~= '' and ARGV[1], ARGV[2]
 local read_clock = include 'shared/read_clock'
 local common_fence = include 'shared/common_fence'
 local serve_queue = include 'shared/serve_queue'
+local warn_first = include 'shared/warn_first'
 local finish_release = include 'shared/finish_release'
 local replica_error = include 'shared/replica_error'
 local leave_mark = include 'shared/leave_mark'
@@ -45,7 +46,9 @@ if common_fence(holder) then
   owners = try('ZRANGEBYSCORE', fence_key, '-inf', '(-${DLOCKI_SEATS}')
   try('ZREMRANGEBYSCORE', fence_key, '-inf', '(0')
 end
-local stop, count, inbox = serve_queue(try('ZPOPMIN', queue_key), DLOCKI_DEAD_RELEASE, now)
+local popped = try('ZPOPMIN', queue_key)
+local stop, count, due, inbox = serve_queue(popped, DLOCKI_DEAD_RELEASE, now)
+warn_first(due, count > 0)
 local flag = stop == 'taken' and HANDED_OVER or finish_release(stop, 0, count, inbox)
 for _, owner in ipairs(owners) do
   if #owner == DLOCKI_OWNER_LENGTH and string.find(owner, '^dl1%-%x+$') then

@@ -24,7 +24,7 @@ local fence = common_fence(holder)
 local is_free = not holder
 local may_join = fence or is_free
 
-local count = 0
+local count, due = 0, nil
 if fence then
   local scores = call('ZMSCORE', fence_key, 'f', owner)
   local left = scores[2] and math.floor((-scores[2] - now) / 1000)
@@ -37,8 +37,8 @@ if fence then
   count = scores[1] and 1 or 0
   if count > 0 and (queued or limit ~= '' or string.sub(owner, -1) == '0') then
     local count_sharers = include 'shared/count_sharers'
-    count, failure = count_sharers(now)
-    if not count then return failure end
+    count, due = count_sharers(now)
+    if not count then return due end  -- an error reply
   end
 end
 
@@ -46,18 +46,22 @@ end
 -- so that it is not overtaken.
 if may_join and queued then
   local serve_queue = include 'shared/serve_queue'
+  local warn_first = include 'shared/warn_first'
   local ticket = owner .. ' ' .. expiry .. ' s' .. limit
   local restored = kind ~= '' and old_score and
     try('ZADD', queue_key, 'LT', old_score, ticket) == 1
-  local sharers, popped = {count = count, fence = fence}, try('ZPOPMIN', queue_key)
-  local stop, _, _, refusal =
+  local sharers = {count = count, due = due, fence = fence}
+  local popped = try('ZPOPMIN', queue_key)
+  local stop, _, next_due, _, refusal =
     serve_queue(popped, DLOCKI_DEAD_ASK, now, sharers, owner, is_free)
+  warn_first(next_due, sharers.count > 0, owner)
   if sharers.caller_seat then
     return {GRANTED, sharers.fence + 0, expiry + 0, now + 0, sharers.caller_seat}
   end
 
   local served = sharers.count - count
   if stop == 'taken' or count == 0 and served > 0 then holder = false end  -- replaced
+  if served > 0 then due = nil end  -- a new sharer may have only an initial lease
   count, fence = sharers.count, sharers.fence
   may_join = (stop == 'empty' or stop == 'refused') and fits(count, limit)
   if restored or may_join and not refusal then try('ZREM', queue_key, ticket) end
@@ -90,8 +94,6 @@ if may_join and fits(count, limit) then
 end
 
 local reply_busy = include 'shared/reply_busy'
-local shortest = count > 0 and
-  call('ZRANGE', fence_key, count - 1, count - 1, 'WITHSCORES')[2]
-local lease = shortest and math.max(0, math.ceil((-shortest - now) / 1000)) or
-  call('PTTL', lock_key)
+local first_end = include 'shared/first_end'
+local lease = due or first_end(count, now) or call('PTTL', lock_key)
 return reply_busy(owner, expiry, kind, old_score, now, holder, lease, fence_span)

@@ -35,6 +35,8 @@ typedef struct dlocki_quorum {
     int64_t unbroken_at;       /* no break of this lock had succeeded by then            */
     int yields;                /* how often it has released a minority                   */
     bool hinted;               /* the missing parts have asked again before a yield      */
+    bool has_long_line;        /* a majority of the parts has been far back in line      */
+    int64_t tick;              /* when the parts step out; 0 = not chosen yet            */
     int64_t replies_until;     /* the ends of three waits; 0 = that wait has not begun   */
     int64_t fence_until;
     int64_t minority_until;
