@@ -176,12 +176,13 @@ static void dlocki_parts_pass_on(dlocki_quorum *quorum)
     }
 }
 
-/* A part that has stepped out gets no hint, and asks only for an attempt of its parent. */
+/* The last of a counted number of attempts decides the result, so the parts that have stepped out
+ * ask once more. Earlier asks could not win a lock for which a long line waits. */
 static void dlocki_parts_attempt(dlock_factory *factory, dlocki_quorum *quorum)
 {
+    const dlocki_record *parent = quorum->parent;
     DLOCKI_EACH_PART (part, quorum) {
-        if (dlocki_part_has_left(part) && !part->_settled && !part->_asked) {
-            part->_asked = true;
+        if (dlocki_part_has_left(part) && dlocki_last_attempt_is_due(parent, factory->now)) {
             dlocki_feed_kind(factory, part, DLOCKI_EVENT_TIME, NULL);
         }
     }
