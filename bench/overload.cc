@@ -20,6 +20,7 @@ constexpr int FACTORIES = 8;
 constexpr int TRIP_MS = 20;
 constexpr int HOLD_MS = 5;
 constexpr int WAIT_MS = 1000;
+constexpr int QUORUM = 3;
 
 /* A release travels to the server, and the hand-off back. */
 constexpr int CAPACITY = 1000 / (TRIP_MS + HOLD_MS);
@@ -34,11 +35,12 @@ constexpr double TARGET = 0.8;
 const char USAGE[] =
     "usage: overload [--seconds N] [--check] [--svg FILE]\n"
     "How many callers does one key serve, at half to ten times its capacity?\n"
-    "  --seconds N  the time to measure each of ten runs, after 2 s of warm-up (default 4)\n"
+    "It measures one server, and then a quorum of three.\n"
+    "  --seconds N  the time to measure each of 20 runs, after 2 s of warm-up (default 4)\n"
     "  --check      exit status 1 if a target is missed\n"
     "  --svg FILE   draw a chart\n"
     "  --help       this text\n"
-    "It always starts its own server, on loopback TCP. With --url it measures nothing.\n";
+    "It always starts its own servers, on loopback TCP. With --url it measures nothing.\n";
 
 /* ---------------------------------------------------------------------------------- one run */
 
@@ -178,6 +180,11 @@ struct row {
     outcome polling;
 };
 
+struct tables {
+    std::vector<row> one;
+    std::vector<row> quorum;
+};
+
 bool meets_target(const row &at)
 {
     return at.queue.acquires >= TARGET * at.polling.acquires;
@@ -188,10 +195,10 @@ int overlaps(const row &at)
     return at.queue.overlaps + at.polling.overlaps;
 }
 
-void print_heading()
+void print_heading(const char *set_up)
 {
-    printf("\nround trip %d ms, hold %d ms, wait %d ms: the capacity is %d a second\n\n", TRIP_MS,
-           HOLD_MS, WAIT_MS, CAPACITY);
+    printf("\n%s, round trip %d ms, hold %d ms, wait %d ms: the capacity is %d a second\n\n",
+           set_up, TRIP_MS, HOLD_MS, WAIT_MS, CAPACITY);
     puts("             acquires/s   median wait, ms");
     printf("calls/s   queue polling     queue polling  overlaps  queue >= %.1f of polling\n",
            TARGET);
@@ -213,25 +220,36 @@ void plot_panel(FILE *gnuplot, const char *title, int column, const char *limit_
             title, limit, limit_name, limit);
     fprintf(gnuplot,
             "plot %d dashtype 2 linecolor '#555555' notitle, "
-            "$rows using 1:%d:xtic(1) with linespoints linestyle 1 title 'queue', "
-            "$rows using 1:%d with linespoints linestyle 2 title 'polling'\n",
-            limit, column, column + 1);
+            "$one using 1:%d:xtic(1) with linespoints linestyle 1 title 'queue', "
+            "$one using 1:%d with linespoints linestyle 2 title 'polling', "
+            "$quorum using 1:%d with linespoints linestyle 3 title 'queue, quorum', "
+            "$quorum using 1:%d with linespoints linestyle 4 title 'polling, quorum'\n",
+            limit, column, column + 1, column, column + 1);
 }
 
-void plot(FILE *gnuplot, const std::vector<row> &rows)
+void plot_data(FILE *gnuplot, const char *name, const std::vector<row> &rows)
 {
-    fputs("$rows << END\n", gnuplot);
+    fprintf(gnuplot, "$%s << END\n", name);
     for (const row &at : rows) {
         fprintf(gnuplot, "%d %g %g %g %g\n", at.rate, at.queue.acquires, at.polling.acquires,
                 at.queue.wait_ms, at.polling.wait_ms);
     }
+    fputs("END\n", gnuplot);
+}
 
-    fprintf(gnuplot, "END\nset xrange [0.85 * %d:1.15 * %d]\n", rows.front().rate,
-            rows.back().rate);
+void plot(FILE *gnuplot, const tables &all)
+{
+    plot_data(gnuplot, "one", all.one);
+    plot_data(gnuplot, "quorum", all.quorum);
+
+    fprintf(gnuplot, "set xrange [0.85 * %d:1.15 * %d]\n", all.one.front().rate,
+            all.one.back().rate);
     fputs("set logscale x\nset xlabel 'calls a second'\nset xtics nomirror\nset samples 2\n"
           "set style line 1 linewidth 3 linecolor '#000000' pointtype 7\n"
           "set style line 2 linewidth 1.5 linecolor '#e69f00' pointtype 5\n"
-          "set key bottom right\nset multiplot layout 1,2\n",
+          "set style line 3 linewidth 2 linecolor '#000000' pointtype 6 dashtype 3\n"
+          "set style line 4 linewidth 1.5 linecolor '#e69f00' pointtype 4 dashtype 3\n"
+          "set key bottom left\nset multiplot layout 1,2\n",
           gnuplot);
 
     plot_panel(gnuplot, "acquires a second", 2, "capacity", CAPACITY);
@@ -247,15 +265,18 @@ bool has_ended_early()
     return !failure.empty() || bench::interrupted != 0;
 }
 
-std::vector<row> measure(int port, double seconds)
+std::vector<row> measure(const char *set_up, const std::string &url, double seconds)
 {
-    const std::string url = "redis://127.0.0.1:" + std::to_string(port);
+    if (has_ended_early()) {
+        return {};
+    }
+
     owned_factory factories[FACTORIES];
     for (owned_factory &factory : factories) {
         factory.reset(open_factory(url.c_str()));
     }
 
-    print_heading();
+    print_heading(set_up);
     std::vector<row> rows;
     for (int rate : RATES) {
         rows.push_back({rate, run(factories, waiting::QUEUE, rate, seconds),
@@ -269,40 +290,65 @@ std::vector<row> measure(int port, double seconds)
 }
 
 /* Returns the exit status. */
-int conclude(const bench::settings &wanted, const std::vector<row> &rows)
+int conclude(const bench::settings &wanted, const tables &all)
 {
     if (has_ended_early()) {
         fprintf(stderr, "%s\n", bench::interrupted != 0 ? "interrupted" : failure.c_str());
         return bench::interrupted != 0 ? 128 + bench::interrupted : 1;
     }
+
+    std::vector<row> rows = all.one;
+    rows.insert(rows.end(), all.quorum.begin(), all.quorum.end());
     if (std::any_of(rows.begin(), rows.end(), overlaps)) {
         fputs("BROKEN: two callers held the lock at once\n", stderr);
         return 1;
     }
 
-    bool is_drawn = bench::draw(wanted.svg, "860,340", [&](FILE *to) { plot(to, rows); });
+    bool is_drawn = bench::draw(wanted.svg, "860,340", [&](FILE *to) { plot(to, all); });
     bool passes = !wanted.check || std::all_of(rows.begin(), rows.end(), meets_target);
     return is_drawn && passes ? 0 : 1;
 }
 
-int measure_on_own_server(const bench::settings &wanted)
-{
+/* A server that is a round trip away. */
+struct far_server {
+    bool start()
+    {
+        if (!server.start(true)) {
+            fprintf(stderr, "%s\n", server.error().c_str());
+            return false;
+        }
+        if (!proxy.start_pipelined(server.port(), 1000 * TRIP_MS)) {
+            perror("cannot start the proxy");
+            return false;
+        }
+        return true;
+    }
+
+    std::string url() const { return "redis://127.0.0.1:" + std::to_string(proxy.port()); }
+
     bench::server server;
-    if (!server.start(true)) {
-        fprintf(stderr, "%s\n", server.error().c_str());
-        return 1;
-    }
-
     peers::proxy proxy;
-    if (!proxy.start_pipelined(server.port(), 1000 * TRIP_MS)) {
-        perror("cannot start the proxy");
-        return 1;
+};
+
+int measure_on_own_servers(const bench::settings &wanted)
+{
+    far_server servers[QUORUM];
+    std::string quorum_url;
+    for (far_server &each : servers) {
+        if (!each.start()) {
+            return 1;
+        }
+        quorum_url += (quorum_url.empty() ? "" : " ") + each.url();
     }
 
-    redisContext *context = server.connect();
+    redisContext *context = servers[0].server.connect();
     bench::show_facts(wanted, context, "nothing is pinned");
     redisFree(context);
-    return conclude(wanted, measure(proxy.port(), wanted.seconds));
+
+    tables all;
+    all.one = measure("one server", servers[0].url(), wanted.seconds);
+    all.quorum = measure("a quorum of three", quorum_url + "?abstain_ms=0", wanted.seconds);
+    return conclude(wanted, all);
 }
 
 }  // namespace
@@ -317,11 +363,11 @@ int main(int argc, char **argv)
         return status;
     }
     if (wanted.url != nullptr) {
-        puts("not measured with --url: this benchmark puts a proxy in front of its own server");
+        puts("not measured with --url: this benchmark puts a proxy in front of its own servers");
         return 0;
     }
 
     wanted.tcp = true;
     bench::catch_signals();
-    return measure_on_own_server(wanted);
+    return measure_on_own_servers(wanted);
 }

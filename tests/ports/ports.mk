@@ -15,7 +15,7 @@ NEWEST := $(QUICK_NEWEST) $(if $(QUICK),,$(filter-out $(QUICK_NEWEST),$(call TES
 QUICK_OLDEST := test_live_features
 OLDEST := $(if $(QUICK),$(QUICK_OLDEST),$(call TESTS_IN,live))
 # Those that run the scripts in Lua 5.4, with each form of scores. The simulator does, too.
-PORTABLE := $(addprefix test_engine_,features order queue grant quorum_healing)
+PORTABLE := $(addprefix test_engine_,features order queue grant hints quorum_healing)
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
 PORTS := musl armhf s390x
 

@@ -72,6 +72,13 @@ check 'the waiter is next' eval 'leaves first && holds second'
 check 'its fence is larger' [ "$(fence_of second)" -gt "$(fence_of first)" ]
 check 'it releases' leaves second
 
+# A delayed release names the queue, to warn its first waiter.
+client keeper --keep 2
+check 'a job with --keep runs' holds keeper
+client follower
+check 'a waiter follows its delayed release' eval 'leaves keeper && holds follower'
+check 'that waiter releases' leaves follower
+
 client one --holders 2
 check 'the first seat' holds one 0
 client two --holders 2

@@ -429,6 +429,15 @@ TEST(the_documented_rights_are_enough, LIVE)
               "dl1-00000000000000010000000000000002 1000 g");
     assert_yes(dlock_release(&lock), &lock);
     assert_int_equal(server_integer(&live->server, "EXISTS orders:1 {orders:1}:queue"), 0);
+
+    static struct guest guest[1];
+    assert_yes(dlock_acquire(live->factory, &lock, "orders:1", NULL), &lock);
+    guest_arrives(&live->server, "orders:1", guest, 0, live->factory,
+                  &(dlock_options){.wait_ms = 60000});
+    assert_yes(dlock_release_after(&lock, 100), &lock);
+    assert_true(guests_until(guest, 1, 1, 15000));
+    guest_leaves(live, guest, "orders:1");
+
     redisReply *log = server_command(&live->server, "ACL LOG");
     for (size_t i = 0; i < log->elements; i++) {
         fail_msg("denied by ACL: %s", log->element[i]->element[7]->str);

@@ -1392,6 +1392,51 @@ TEST(who_may_not_notify_still_releases_and_the_waiter_gets_in_by_its_own_ask, LI
     live_end(live);
 }
 
+/* A waiter's own check would come after 2.5 s. */
+TEST(a_waiter_gets_the_lock_when_a_delayed_release_ends, LIVE)
+{
+    struct live *live = live_of(state);
+    static struct guest guest[1];
+    for (int32_t holders = DLOCK_SHARED; holders <= 0; holders++) {
+        dlock_lock lock = DLOCK_INIT;
+        const dlock_options options = {.expiry_ms = 60000, .holders = holders};
+        assert_yes(dlock_acquire(live->factory, &lock, "k", &options), &lock);
+        guest_arrives(&live->server, "k", guest, 0, live->factory, &patient);
+
+        int64_t start = now_ms();
+        assert_yes(dlock_release_after(&lock, 100), &lock);
+        assert_true(guests_until(guest, 1, 1, 15000));
+        assert_took(start, 90, 1000);
+        guest_leaves(live, guest, "k");
+    }
+    live_end(live);
+}
+
+TEST(a_hint_that_the_user_may_not_send_leaves_no_trace, LIVE)
+{
+    NEEDS_REDIS("7.0", "a script cannot ask for a right");
+    static const char *const rights[] = {"+@all -publish", "+@all -pubsub", "+@all resetchannels",
+                                         "+@all -zrange"};
+    struct live *live = live_of(state);
+    static struct guest guest[1];
+    for (size_t i = 0; i < sizeof rights / sizeof *rights; i++) {
+        dlock_factory *bob = factory_of_bob(live, rights[i], NULL);
+        dlock_lock lock = DLOCK_INIT;
+        assert_yes(dlock_acquire(bob, &lock, "k", &minute), &lock);
+        guest_arrives(&live->server, "k", guest, 0, live->factory, &patient);
+        assert_yes(dlock_release_after(&lock, 100), &lock);
+
+        redisReply *log = server_command(&live->server, "ACL LOG");
+        assert_int_equal(log->elements, 0);
+        freeReplyObject(log);
+
+        assert_true(guests_until(guest, 1, 1, 15000));
+        guest_leaves(live, guest, "k");
+        dlock_close(bob);
+    }
+    live_end(live);
+}
+
 TEST(who_may_not_subscribe_polls_without_a_ticket, LIVE)
 {
     static const char *const rights[] = {"+@all -subscribe", "+@all resetchannels"};
