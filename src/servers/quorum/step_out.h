@@ -177,7 +177,7 @@ static void dlocki_parts_pass_on(dlocki_quorum *quorum)
 }
 
 /* The last of a counted number of attempts decides the result, so the parts that have stepped out
- * ask once more. Earlier asks could not win a lock for which a long line waits. */
+ * ask once more. They ignore hints, and so skip any earlier attempt. */
 static void dlocki_parts_attempt(dlock_factory *factory, dlocki_quorum *quorum)
 {
     const dlocki_record *parent = quorum->parent;

@@ -178,6 +178,7 @@ TEST(a_quorums_waiter_gives_up_at_most_an_eighth_of_its_wait_or_a_few_round_trip
         callers_come(LONG_LINE, 0, PATIENT);
         run(2 * FAR);
         for (int turn = 0; turn < 8; turn++) {
+            run((turn * 25 - the_world.now % 256 + 256) % 256);   /* anywhere between two ticks */
             int64_t deadline = the_world.now + waits[i].options.wait_ms;
             struct call *call = ask_for(0, &waits[i].options);
             assert_fails(AGES, call, DLOCK_TIMEOUT);
@@ -186,7 +187,6 @@ TEST(a_quorums_waiter_gives_up_at_most_an_eighth_of_its_wait_or_a_few_round_trip
             int64_t sent_at = seen_last(STEP_OUT)->at - FAR / 2;
             assert_in_range(deadline - waits[i].trips * FAR - sent_at, 8, waits[i].most_ms);
             the_world.log_count = 0;
-            run(37);
         }
         quorum_end();
     }
