@@ -99,6 +99,9 @@ static void dlocki_quorum_notice(dlock_factory *factory, dlocki_record *lock, in
         return;
     }
     dlocki_quorum_stir(factory, lock->_quorum);
+    if (phase == DLOCKI_PHASE_REST && lock->_is_part) {
+        lock->_settled = true;   /* a hint may make it ask again before it is counted */
+    }
     /* A part that is granted late outlasts the parent, whose record must be kept until then. */
     if (lock->_quorum->parent != NULL && lock->_expired_by > lock->_quorum->parent->_expired_by) {
         lock->_quorum->parent->_expired_by = lock->_expired_by;

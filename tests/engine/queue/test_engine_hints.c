@@ -368,6 +368,41 @@ TEST(a_waiter_whose_ticket_stays_asks_for_the_hint_that_it_has_put_off)
     hints_end();
 }
 
+/* --- many hints */
+
+/* Each other waiter that gives up sends the first one a hint. */
+static void hints_keep_coming(const struct call *call, int64_t most_ms)
+{
+    for (int64_t end = the_world.now + most_ms; call->told == 0; run(FAR / 2)) {
+        assert_true(the_world.now < end);
+        ask_for(OTHER, &(dlock_options){.wait_ms = 2 * FAR});
+    }
+}
+
+TEST(hints_do_not_keep_a_counted_call_from_ending)
+{
+    line_begin(FAR);
+    ghost_hold(&the_world, "k", 4 * WAIT);
+    struct call *call = ask_for(FIRST, &(dlock_options){.retry_count = 2, .retry_delay_ms = 100});
+    hints_keep_coming(call, WAIT);
+
+    assert_no(call->answer, &call->lock, DLOCK_BUSY);
+    hints_end();
+}
+
+TEST(hints_do_not_keep_a_waiter_from_stepping_out)
+{
+    line_begin(FAR);
+    ghost_hold(&the_world, "k", 4 * WAIT);
+    struct call *call = first_of_long_line(1, PATIENT);
+    char owner[DLOCKI_OWNER_LENGTH + 1];
+    (void)snprintf(owner, sizeof owner, "%s", record_of(&call->lock)->_owner);
+    hints_keep_coming(call, WAIT);
+
+    assert_memory_not_equal(world_ticket(&the_world, "k", 1)->bytes, owner, strlen(owner));
+    hints_end();
+}
+
 int main(void)
 {
     return run_suite();

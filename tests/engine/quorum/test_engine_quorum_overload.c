@@ -301,6 +301,25 @@ TEST(far_servers_that_reply_to_a_step_out_do_not_count_as_silent)
     quorum_end();
 }
 
+TEST(far_servers_that_keep_sending_hints_do_not_count_as_silent)
+{
+    enum { VERY_FAR = 200, LONG_WAIT = 1800 };
+    line_begin("...", VERY_FAR);
+    for (int i = 0; i < the_world.server_count; i++) {
+        ghost_hold(on(i), "k", LONG_WAIT + 2 * VERY_FAR);
+    }
+
+    struct call *call =
+        ask_for(0, WITH(.wait_ms = LONG_WAIT, .retry_delay_ms = LONG_WAIT / 2, .fail_open = true));
+    while (call->told == 0) {
+        run(VERY_FAR / 2);
+        ask_for(1, WITH(.wait_ms = 2 * VERY_FAR));
+    }
+    assert_no(call->answer, &call->lock, DLOCK_TIMEOUT);
+    run(2 * LEASE);
+    quorum_end();
+}
+
 TEST(a_quorums_step_out_that_times_out_counts_as_the_last_attempt)
 {
     line_begin("...", FAR);
