@@ -91,7 +91,9 @@ static bool dlocki_pump_lock(dlocki_node *node, dlocki_record *lock)
     if (command.fenced) {
         dlocki_fence_keep(lock, &command, factory->now);
     }
-    if (factory->closing || lock->_is_part) {   /* no caller may wait for the reply */
+    /* Perhaps no caller waits for the reply. But a part's ask must find out whether the server
+     * lacks the scripts: see dlocki_release_load. */
+    if (factory->closing || (lock->_is_part && !asks)) {
         command.whole = true;
     }
     lock->_flight = dlocki_launch(node, &command);

@@ -212,7 +212,7 @@ TEST(an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence)
     end(world, factory, &listener);
 }
 
-/* Redis reads 16 KB of a connection that was reset, and the script's text takes half of that. */
+/* Redis reads 16 KB of a connection that was reset, and the script's text takes most of that. */
 TEST(the_text_of_the_script_comes_after_many_undos)
 {
     for (int count = 4; count <= 32; count += 28) {

@@ -184,7 +184,8 @@ TEST(noscript_is_answered_by_the_script_once)
     assert_yes(dlock_extend(&lock, 0), &lock);
     assert_int_equal(world_seen(world, DLOCKI_COMMAND_EXTEND), 2);
     assert_yes(dlock_release(&lock), &lock);
-    assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 2);
+    assert_int_equal(world_seen(world, REQUEST_LOAD_RELEASE), 1);
+    assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 1);
     assert_int_equal(world->wholes, 3);
     assert_int_equal(world->connects, 1);
     works_again(factory, "k");
@@ -216,7 +217,8 @@ TEST(later_attempts_need_no_script_again)
     memset(world->loaded, 0, sizeof world->loaded);
     world_hold(world, "k", 1000000);
     assert_no(dlock_acquire(factory, &lock, "k", &many), &lock, DLOCK_BUSY);
-    assert_int_equal(world->wholes, 1);
+    assert_int_equal(world_seen(world, REQUEST_LOAD_RELEASE), 1);
+    assert_int_equal(world->wholes, 2);
     world_delete(world, "k");
     world_close_clean(world, factory);
 }
