@@ -99,7 +99,10 @@ static DLOCKI_ATTRIBUTE((cold)) int64_t dlocki_link_resume(dlocki_link *link)
         }
 
         const dlocki_record *lock = DLOCKI_LOCK(last, _in_unsent);
-        by = dlocki_least(by, dlocki_needed_by(lock->_whole));
+        bool is_tick = lock->_is_part && lock->_phase == DLOCKI_PHASE_STEP_OUT;
+        if (!is_tick) {   /* as on one server, a waiter can spare the reply to its step-out */
+            by = dlocki_least(by, dlocki_needed_by(lock->_whole));
+        }
 
         bool needs_test = lock->_phase == DLOCKI_PHASE_BREAK && !dlocki_is_barred(link) &&
                           dlocki_is_idle_at(link, lock->_began_at);

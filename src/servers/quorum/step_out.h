@@ -27,7 +27,8 @@ typedef struct dlocki_window {
 static int dlocki_last_grant_trips(const dlocki_quorum *quorum)
 {
     const dlocki_record *parent = quorum->parent;
-    int64_t wait_ms = dlocki_least(parent->_deadline - parent->_began_at, DLOCKI_LONG_WAIT_US / 1000);
+    int64_t wait_ms =
+        dlocki_least(parent->_deadline - parent->_began_at, DLOCKI_LONG_WAIT_US / 1000);
     bool confirms = parent->_label[0] != 0 ||
                     dlocki_is_short(parent, dlocki_plus(parent->_score, 1000 * wait_ms));
 
@@ -113,7 +114,7 @@ static void dlocki_parts_plan(dlock_factory *factory, dlocki_quorum *quorum, dlo
         if (is_in_line && !has_plan) {
             dlocki_event in = DLOCK_INIT;
             in.kind = DLOCKI_EVENT_TICK;
-            in.tick = tick;
+            in.delay_ms = (int)dlocki_least(dlocki_most(tick - factory->now, 0), INT32_MAX);
             dlocki_feed(factory, part, &in);
             quorum->tick = dlocki_is_stepping_out(part) ? tick : quorum->tick;
         }

@@ -320,6 +320,27 @@ TEST(far_servers_that_keep_sending_hints_do_not_count_as_silent)
     quorum_end();
 }
 
+TEST(a_short_stall_during_a_quorums_step_out_costs_no_connection)
+{
+    enum { VERY_FAR = 100, LONG_WAIT = 2400 };
+    line_begin("...", VERY_FAR);
+    for (int i = 0; i < LONG_LINE; i++) {
+        ask_for(1, PATIENT);
+    }
+    run(3 * VERY_FAR);
+
+    for (int turn = 0; turn < 4; turn++) {
+        uint64_t connects = stats_of(the_crowd.factories[0]).connects;
+        struct fault *stall = world_fault(&the_world, FAULT_STOP, STEP_OUT);
+        stall->delay_ms = 3 * VERY_FAR;
+        struct call *call = ask_for(0, WITH(.wait_ms = LONG_WAIT));
+        assert_fails(LONG_WAIT + 1, call, DLOCK_TIMEOUT);
+        run(5 * VERY_FAR);
+        assert_int_equal(stats_of(the_crowd.factories[0]).connects, connects);
+    }
+    quorum_end();
+}
+
 TEST(a_quorums_step_out_that_times_out_counts_as_the_last_attempt)
 {
     line_begin("...", FAR);
