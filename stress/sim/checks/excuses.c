@@ -95,3 +95,43 @@ bool is_troubled_on_new_sockets(const struct world *world, const struct hand *ha
 {
     return has_trouble(world, hand, since, false);
 }
+
+bool is_hindered_on(const struct hand *hand, int server, int64_t since)
+{
+    const struct client *client = hand->client;
+    if (client->world->quorum.need == 0) {
+        return is_hindered(client->world, hand, since);
+    }
+
+    return client->paused_until >= most(since, 1) ||
+           client->knowledge.unproven_until > most(since, 0) ||
+           is_cut_off(client, server, since, true);
+}
+
+/* A slow callback drives its factory only now and then, and a reply, a message and a timer may each
+ * wait for that. A client that connects to a silent sentinel holds back its writes. */
+int64_t hold_up_us(const struct client *client, int64_t since)
+{
+    bool lacks_sentinel = false;
+    for (int i = SENTINEL; i < client->world->machine_count; i++) {
+        lacks_sentinel = lacks_sentinel || client->hindered_until[i] >= since;
+    }
+
+    int64_t callback_us = client->dawdles_until >= since ? 3 * DAWDLE_STEP_US : 0;
+    return callback_us + (lacks_sentinel ? AWAITS_US : 0);
+}
+
+bool may_miss_messages(const struct client *client, int server, int64_t since)
+{
+    const struct world *world = client->world;
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        bool is_its_inbox = socket->open && socket->is_inbox && socket->client == client->number &&
+                            socket->server == server && socket->model.machine == MODEL_SERVER;
+        if (is_its_inbox && socket->subscribed_at <= since && net_is_sound(socket) &&
+            socket->down.held_until < since) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -22,4 +22,13 @@ bool is_troubled_on_new_sockets(const struct world *world, const struct hand *ha
 /* Or the pause of a planned failover? This one is in failover_pause.c. */
 bool is_hindered(const struct world *world, const struct hand *hand, int64_t since);
 
+/* Has a fault or a pause kept a waiter from asking this server, which may be one of a quorum? */
+bool is_hindered_on(const struct hand *hand, int server, int64_t since);
+
+/* By how much may faults since then delay a client that can still ask? */
+int64_t hold_up_us(const struct client *client, int64_t since);
+
+/* May a message that this server has published since then be lost or late? */
+bool may_miss_messages(const struct client *client, int server, int64_t since);
+
 #endif /* SIM_EXCUSES_H */

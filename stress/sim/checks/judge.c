@@ -21,7 +21,6 @@
 #include "stress/sim/clients/several.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/retries.h"
-#include "stress/sim/checks/sleeper.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/checks/releases.h"
 #include "stress/sim/faults/passwords.h"
@@ -502,7 +501,6 @@ void judge_patience(struct world *world)
             struct hand *hand = &client->hands[j];
             int64_t since = most(hand->began_at, world->strict_at);
             int64_t bound = hand->doing == ASKING ? world->patience_us : 3 * SECOND;
-            judge_sleeper(world, hand);
             if (world->fleet.stands) {
                 judge_forgotten_lock(hand);
                 judge_own(hand);

@@ -2,13 +2,11 @@
 #include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
-#include "stress/sim/checks/sleeper.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/world/world.h"
 
 enum {
-    STAGGER_US = 20000,      /* a later ask for each place in line                           */
     POLL_US = 250000,
     TROUBLED_US = 2000000,   /* the same for who remembers that he could not connect         */
     REASK_US = 30000000,
@@ -28,7 +26,10 @@ void judge_wait_begins(struct hand *hand)
     hand->lined_up = false;
     hand->arrival = 0;
     hand->stepped_out = false;
-    judge_first(hand->client->world, hand, false);
+    hand->queued_at = 0;
+    hand->parts_given_up = 0;
+    hand->was_far_back = false;
+    memset(hand->sleeps, 0, sizeof hand->sleeps);
 }
 
 /* An ask at the end of the lease that the last refusal named may be a check, and no attempt. */
@@ -87,6 +88,23 @@ void judge_pace(struct world *world, struct hand *hand, const struct scene *scen
     if (*until > world->now + EARLY_CHECKS * waiter_check_us()) {
         find(world, "client %d.%d looks after lock%d all the time", hand->client->number,
              hand->number, hand->key);
+    }
+}
+
+/* An ask that changes nothing must not wake another waiter. */
+void pace_note_command(struct world *world, const struct order *order, const struct scene *scene)
+{
+    bool may_hint = order->command == COMMAND_GIVE_BACK || order->command == COMMAND_STEP_OUT ||
+                    order->is_delayed_release;
+    for (int i = 0; i < scene->after.count; i++) {
+        may_hint = may_hint || holder_find(&scene->before, scene->after.all[i].owner) == NULL;
+    }
+
+    for (int i = 0; i < world->client_count * HANDS && may_hint; i++) {
+        struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
+        if (hand->key == order->key && hand->sleeps[0].is_first) {
+            hand->rests_until = 0;
+        }
     }
 }
 

@@ -352,7 +352,7 @@ static void write_key(struct world *world, struct server *server, int fault)
         (void)snprintf(number, sizeof number, "%lld", (long long)between(world, 1, scale_ms));
         server_obey(world, server, 6, set);
         raise_fence(world, server, lock);
-        judge_free(world, server, lock);
+        sleep_note_change(world, server, lock);
         return;
     }
     (void)snprintf(key, sizeof key, "{lock%d}:queue", lock);
@@ -386,7 +386,7 @@ static void delete_key(struct world *world, struct server *server)
     tell(world, "server %d: DEL %s", server->number, key);
     server_obey(world, server, 2, words);
     judge_fences(world, server);
-    judge_free(world, server, lock);
+    sleep_note_change(world, server, lock);
 }
 
 /* What stands in between may give up connections to a server that does not answer: then the client

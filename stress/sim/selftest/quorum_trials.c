@@ -180,15 +180,6 @@ static bool gives_way(struct world *world, bool excuse)
     return sends(world, COMMAND_GIVE_BACK, 0);
 }
 
-static bool waits_for_long(struct world *world, bool excuse)
-{
-    hand_with(world, 0)->began_at = 0;
-    for (int i = 0; i < (excuse ? 3 : 2); i++) {
-        world->servers[i].places[0].holders = (struct holders){.ends_us = NEVER, .count = 1};
-    }
-    return sends(world, COMMAND_ASK, 0);
-}
-
 static bool uses_a_restarted_server(struct world *world, bool excuse)
 {
     world->quorum.abstain_ms = 1000;
@@ -241,7 +232,6 @@ const struct trial quorum_trials[] = {
     {falls_after_a_break, "its smaller fence was issued before the last holder's acquire ended"},
     {queues, "it queues with one score on all servers"},
     {gives_way, "it has waited for replies before it gives way"},
-    {waits_for_long, "no majority is free while it waits for long"},
     {uses_a_restarted_server, "the restarted server that it uses has abstained"},
     {asks_very_often, "its many requests fall into the long work of a holder"},
     {NULL, NULL},

@@ -12,7 +12,6 @@
 
 enum {
     FAR_US = 60000,
-    IDLE_US = 8000000,   /* for a periodic check, and a few rounds of waiters that give way */
     HOLDERS_SCORE = 1    /* a holder that lacks a server queues there ahead of all waiters  */
 };
 
@@ -54,8 +53,16 @@ void quorum_begin(struct world *world, int scale_ms)
     }
 }
 
-/* Of one value for each server: the smallest that a majority does not exceed. */
-static int64_t majority_value(const struct world *world, int64_t *values)
+int servers_of_a_lock(const struct world *world)
+{
+    int count = 0;
+    for (int i = 0; i < world->server_count; i++) {
+        count += world->servers[i].gone == THERE;
+    }
+    return world->quorum.need > 0 ? count : 1;
+}
+
+int64_t majority_value(const struct world *world, int64_t *values)
 {
     for (int i = 1; i < world->server_count; i++) {
         for (int j = i; j > 0 && values[j] < values[j - 1]; j--) {
@@ -255,24 +262,6 @@ static void judge_giving_way(struct world *world, const struct server *server,
     }
 }
 
-/* Notes from when on a majority is free, or granted to waiters. */
-static void note_vacancy(struct world *world, int lock)
-{
-    int64_t *vacant_at = &world->quorum.vacant_at[lock];
-    int64_t free_at[SERVERS] = {0};
-    for (int i = 0; i < world->server_count; i++) {
-        struct server *server = &world->servers[i];
-        const struct holders *holders = &server->places[lock].holders;
-        const struct hand *hand = holders->count > 0 ? hand_of(world, holders->all[0].owner) : NULL;
-        if (server->gone) {
-            free_at[i] = NEVER;
-        } else if (holders->count > 0 && (hand == NULL || !is_waiting(hand))) {
-            free_at[i] = server_true_time(world, server, holders->ends_us);
-        }
-    }
-    *vacant_at = most(least(*vacant_at, world->now), majority_value(world, free_at));
-}
-
 void judge_quorum_command(struct world *world, struct server *server, const struct order *order,
                           const struct scene *scene)
 {
@@ -284,6 +273,9 @@ void judge_quorum_command(struct world *world, struct server *server, const stru
     }
     if (order->command == COMMAND_GIVE_BACK && held != NULL) {
         judge_giving_way(world, server, held);
+        if (held->hand != NULL && is_waiting(held->hand)) {
+            held->hand->parts_given_up++;
+        }
     } else if (order->command == COMMAND_ASK && order->has_ticket && hand != NULL &&
                order->score != HOLDERS_SCORE) {
         judge_score(world, hand, order->score);
@@ -291,11 +283,5 @@ void judge_quorum_command(struct world *world, struct server *server, const stru
     if (hand != NULL && scene->after.count > 0 &&
         holder_find(&scene->after, order->owner) == NULL) {
         hand->refusals++;
-    }
-    note_vacancy(world, order->key);
-    if (queues_in_peace(hand) &&
-        world->now - most(hand->began_at, world->quorum.vacant_at[order->key]) > IDLE_US) {
-        find(world, "client %d.%d waits for lock%d, which no client has held for %d s",
-             hand->client->number, hand->number, hand->key, (int)(IDLE_US / SECOND));
     }
 }

@@ -12,6 +12,12 @@ void quorum_broken(struct world *world, int lock, int64_t began_at);
 void quorum_begin(struct world *world, int scale_ms);
 void quorum_restart(struct world *world, struct server *server, int64_t at);
 
+/* Those of a quorum that are not gone for the whole life; otherwise 1. */
+int servers_of_a_lock(const struct world *world);
+
+/* Of one value for each server: the smallest that a majority does not exceed. Sorts them. */
+int64_t majority_value(const struct world *world, int64_t *values);
+
 /* A fault outside the promise may have hit this lock, or ALL, on the server. */
 void quorum_strike(struct world *world, const struct server *server, int lock);
 

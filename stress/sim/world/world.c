@@ -4,6 +4,7 @@
 #include "stress/sim/world/fleet.h"
 #include "stress/sim/clients/jobs.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/split.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/faults/nemesis.h"
 #include "stress/sim/world/quorum.h"
@@ -302,6 +303,9 @@ static void cancel(struct hand *hand)
 static void take_turn(struct world *world, const struct turn *turn)
 {
     world->now = most(world->now, turn->at);
+    judge_sleepers(world);
+    judge_splits(world);
+
     if (turn->cancels != NULL) {
         cancel(turn->cancels);
     } else if (turn->client != NULL && !turn->client->alive) {
