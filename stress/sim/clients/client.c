@@ -12,6 +12,7 @@
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/clients/several.h"
+#include "stress/sim/clients/short_leases.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/witness.h"
@@ -322,11 +323,13 @@ static void hand_draw(struct hand *hand)
     struct world *world = hand->client->world;
     if (world->hot.stands) {
         hand->options = hot_options(hand);
+        short_lease_draw(hand);
         stalls_aim(hand);
         return;
     }
 
     hand->options = draw_options(hand);
+    short_lease_draw(hand);
     if (world->permits != 0) {
         draw_sharing(world, &hand->options);
     }
@@ -390,10 +393,15 @@ static void hand_forget(struct hand *hand)
 }
 
 /* A short delay can be over before a lost reply is noticed. */
-static void hand_release_after(struct hand *hand)
+static int64_t draw_delay_ms(const struct hand *hand)
 {
     struct world *world = hand->client->world;
-    int64_t delay_ms = between(world, 1, one_in(world, 2) ? 20 : hand->options.expiry_ms);
+    return between(world, 1, one_in(world, 2) ? 20 : hand->options.expiry_ms);
+}
+
+static void hand_release_after(struct hand *hand, int64_t delay_ms)
+{
+    struct world *world = hand->client->world;
     tell(world, "client %d.%d: with a delay of %d", hand->client->number, hand->number,
          (int)delay_ms);
     world->counts->delayed_releases++;
@@ -412,9 +420,11 @@ static void hand_release(struct hand *hand)
     release_cut_aim(hand);
     release_note_call(hand);
 
-    bool may_delay = client->blocks && tests_releases(world) && dlock_is_acquired(hand->lock);
-    if (may_delay && one_in(world, 3)) {
-        hand_release_after(hand);
+    bool may_delay = client->blocks && dlock_is_acquired(hand->lock);
+    if (may_delay && has_short_leases(world) && one_in(world, 2)) {
+        hand_release_after(hand, short_span_ms(world));
+    } else if (may_delay && tests_releases(world) && one_in(world, 3)) {
+        hand_release_after(hand, draw_delay_ms(hand));
     } else if (client->blocks) {
         bool released =
             hand->key % 2 == 0 ? dlock_release(hand->lock) : dlock_release_all(hand->lock, 1);
@@ -433,6 +443,7 @@ static void hand_leave(struct hand *hand)
     struct world *world = hand->client->world;
     bool may_forget =
         world->hot.stands ? hot_forgets(hand) : one_in(world, world->permits != 0 ? 6 : 16);
+    may_forget = may_forget || short_lease_expires(hand);
     if (may_forget && handle_drop(hand)) {
         hand->doing = IDLE;
         hand_rest(hand, 0, 2 * hand->options.expiry_ms * MS);
@@ -503,7 +514,7 @@ void client_dawdle(struct client *client, enum callback callback)
     }
     client->dawdles[callback]--;
     processes = one_in(world, 2);
-    step_us = processes ? least(lease_us / 50, 50 * MS) : LONG_WORK;
+    step_us = processes ? least(lease_us / 50, DAWDLE_STEP_US) : LONG_WORK;
     for (int i = 0; i < client->hand_count && processes; i++) {
         if (client->hands[i].doing != IDLE) {
             step_us = least(step_us, client->hands[i].options.expiry_ms * MS / 50);
