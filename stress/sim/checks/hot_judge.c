@@ -2,6 +2,7 @@
  *
  * - Waiters that stay in line are served in the order of their arrival. usher.c trusts the server's
  *   queue; this judge numbers the arrivals itself, and so also notices a ticket that has vanished.
+ *   quorum_order.c does that for a quorum.
  * - A call ends with its wait_ms, and does not wait a round trip more for a step-out or a grant.
  * - In a calm life, most grants reach a program.
  *
@@ -10,18 +11,23 @@
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/clients/hot.h"
+#include "stress/sim/world/quorum.h"
 #include "stress/sim/world/world.h"
 
 enum {
     ROUNDED_US = 2500,   /* a client's clock and its timers have whole milliseconds */
     GRANTS_MIN = 20,     /* fewer say nothing about the share that is used          */
-    USED_PERCENT = 50    /* about 95 are usual, and 25 without the step-out         */
+    USED_PERCENT = 50,   /* about 95 are usual, and 25 without the step-out         */
+    QUORUM_PERCENT = 40, /* about 85 are usual, and 30 without the step-out         */
+    UNEVEN_PERCENT = 20  /* in a quorum whose clocks or distances differ            */
 };
 
-/* A stall can outlast the waits of a whole line, whose grants are then wasted. */
+/* A stall can outlast the waits of a whole line, whose grants are then wasted. A quorum's life has
+ * few grants, so those before the first timeouts would hide the waste. */
 static bool counts_grants(const struct world *world)
 {
-    return world->now >= stall_is_over_at(world);
+    bool is_overloaded = world->quorum.need == 0 || world->now >= world->hot.wait_ms * MS;
+    return is_overloaded && world->now >= stall_is_over_at(world);
 }
 
 /* An idle inbox may still lead to a former master, long after that fault. The server takes such a
@@ -79,8 +85,12 @@ void judge_hot_command(struct world *world, const struct order *order, const str
         judge_timeout_command(world, order, scene);
     }
 
-    note_arrival(world, order);
     world->counts->hot.step_outs += scene->steps_out;
+    if (world->quorum.need > 0) {
+        judge_quorum_turn(world, order, scene);
+    } else {
+        note_arrival(world, order);
+    }
 
     for (int i = 0; i < scene->after.count; i++) {
         const struct holder *holder = &scene->after.all[i];
@@ -92,7 +102,7 @@ void judge_hot_command(struct world *world, const struct order *order, const str
         if (holder->hand != NULL) {
             holder->hand->was_served = true;
         }
-        if (holder->hand != NULL && all_is_well(holder->hand)) {
+        if (holder->hand != NULL && all_is_well(holder->hand) && world->quorum.need == 0) {
             judge_turn(world, holder->hand, scene);
         }
     }
@@ -116,20 +126,42 @@ void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer
     }
 }
 
+static void throughput_add(struct throughput *sum, int grants, int used)
+{
+    sum->lives++;
+    sum->grants += (uint64_t)grants;
+    sum->used += (uint64_t)used;
+}
+
+/* A quorum wastes a part whenever a release races with a step-out. That happens more often if its
+ * servers see the step-outs at clearly different times. */
+static int least_percent(const struct world *world)
+{
+    bool is_uneven = world->hot.skew_us > MS || world->hot.near != NEAR_NONE;
+    return world->quorum.need == 0 ? USED_PERCENT : is_uneven ? UNEVEN_PERCENT : QUORUM_PERCENT;
+}
+
+static void judge_throughput(struct world *world)
+{
+    const struct hot *hot = &world->hot;
+    int grants = hot->grants / servers_of_a_lock(world);
+    throughput_add(&world->counts->hot.calm, grants, hot->used);
+    if (world->quorum.need > 0) {
+        throughput_add(&world->counts->hot.quorums, grants, hot->used);
+    }
+
+    if (grants >= GRANTS_MIN && 100 * hot->used <= least_percent(world) * grants) {
+        find(world, "only %d of %d grants of a hot key were used", hot->used, grants);
+    }
+}
+
 void judge_hot_end(struct world *world)
 {
     const struct hot *hot = &world->hot;
     world->counts->hot.far_lives += hot->distance_us > 0;
-    if (!hot->is_calm) {
-        return;
-    }
-
-    judge_timeout_cost(world);
-    world->counts->hot.calm_lives++;
-    world->counts->hot.grants += (uint64_t)hot->grants;
-    world->counts->hot.used += (uint64_t)hot->used;
-
-    if (hot->grants >= GRANTS_MIN && 100 * hot->used <= USED_PERCENT * hot->grants) {
-        find(world, "only %d of %d grants of a hot key were used", hot->used, hot->grants);
+    world->counts->hot.quorum_lives += hot->stands && world->quorum.need > 0;
+    if (hot->is_calm) {
+        judge_throughput(world);
+        judge_timeout_cost(world);
     }
 }

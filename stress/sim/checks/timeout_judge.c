@@ -2,7 +2,7 @@
  *
  * - A waiter ends with the lock, TIMEOUT or BUSY, and a call for a free key gets it.
  * - A stall of 40 ms costs no connection. A longer one costs none that only carries a step-out.
- * - A wait ends with at most two scripts on average, and they run no INFO.
+ * - A wait ends with at most two scripts a server on average, and they run no INFO.
  * - A step-out does not give up a ticket that an ask would have served. */
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
@@ -75,8 +75,13 @@ void judge_timeout_result(struct world *world, const struct hand *hand, bool ans
 void judge_timeout_close(struct world *world, const struct socket *socket)
 {
     struct client *client = &world->clients[socket->client];
-    if (socket->server >= SENTINEL && (!net_is_sound(socket) || socket->connect_errno != 0)) {
-        return;   /* the sentinel is down */
+    bool may_be_down = socket->server >= SENTINEL || world->servers[socket->server].gone;
+    if (may_be_down && (!net_is_sound(socket) || socket->connect_errno != 0)) {
+        return;
+    }
+
+    if (world->quorum.need > 0 && socket->route.role == ROLE_MESSAGES && socket->has_old_id) {
+        return;   /* a quorum's first lock can keep the factory's first id */
     }
 
     bool has_hurried = false;
@@ -144,9 +149,12 @@ void judge_timeout_cost(struct world *world)
     world->counts->hot.waits += (uint64_t)hot->waits;
     world->counts->hot.end_scripts += (uint64_t)hot->end_scripts;
 
-    if (hot->end_scripts > END_SCRIPTS_MAX * hot->waits) {
+    /* A call that wins a majority at once also undoes the parts that have not queued yet. */
+    int infos_max = world->quorum.need > 0 ? hot->waits / 10 : 0;
+    int servers = servers_of_a_lock(world);
+    if (hot->end_scripts > END_SCRIPTS_MAX * hot->waits * servers) {
         find(world, "%d waits have needed %d scripts to end", hot->waits, hot->end_scripts);
-    } else if (hot->infos > 0) {
+    } else if (hot->infos > infos_max) {
         find(world, "%d waits have run INFO %d times", hot->waits, hot->infos);
     }
 }

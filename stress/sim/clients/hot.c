@@ -11,6 +11,18 @@ enum {
     FAULTY_WAITS = 4
 };
 
+/* Waiters step out by the servers' clocks, and each server should see that at the same time. */
+static void differences_draw(struct world *world)
+{
+    static const int64_t skews_us[] = {MS, MS, 100 * MS, 1000 * SECOND};
+    struct hot *hot = &world->hot;
+    hot->skew_us = skews_us[pick(world, sizeof skews_us / sizeof *skews_us)];
+    if (one_in(world, 3)) {
+        hot->near = one_in(world, 2) ? NEAR_SAME : NEAR_OWN;
+        hot->distance_us = most(hot->distance_us, between(world, 2 * MS, 20 * MS));
+    }
+}
+
 /* A wait is over before the lock has served half of the waiters. */
 static void load_draw(struct world *world)
 {
@@ -24,9 +36,12 @@ static void load_draw(struct world *world)
         hot->latency_us = between(world, 2 * MS, 10 * MS);
         hot->distance_us = pick(world, TRIP_MAX_US / 2 - 2 * hot->latency_us);
     }
+    if (world->quorum.need > 0) {
+        differences_draw(world);
+    }
 
     int64_t trip_us = 2 * hot->distance_us + 3 * hot->latency_us;
-    bool waits_long = one_in(world, 4);
+    bool waits_long = one_in(world, world->quorum.need > 0 ? 8 : 4);
     hot->wait_ms =
         waits_long ? STOOD_MS + between(world, 100, 1000) : between(world, 14, 24) * trip_us / MS;
 
@@ -52,7 +67,7 @@ int hot_begin(struct world *world)
 
 void hot_calm_draw(struct world *world)
 {
-    bool is_chosen = one_in(world, 4);
+    bool is_chosen = one_in(world, world->quorum.need > 0 ? 2 : 4);
     bool has_faults = false;
     for (int i = 0; i < FAULT_COUNT; i++) {
         if (is_chosen) {
@@ -95,6 +110,14 @@ int64_t far_trips_us(const struct world *world, int trips)
 {
     const struct hot *hot = &world->hot;
     return hot->distance_us > 0 ? trips * (2 * hot->distance_us + 8 * hot->latency_us) : 0;
+}
+
+int64_t hot_distance_us(const struct world *world, int client, int server)
+{
+    const struct hot *hot = &world->hot;
+    int nearest = hot->near == NEAR_OWN ? client % world->server_count : 0;
+    bool is_near = server >= SENTINEL || (hot->near != NEAR_NONE && server == nearest);
+    return is_near ? 0 : hot->distance_us;
 }
 
 int hot_key(const struct hand *hand)

@@ -3,6 +3,7 @@
  *   hot.c             that load, and calls for free keys beside it
  *   short_stalls.c    servers that stand still for less than any timeout
  *   hot_judge.c       the rules for order and throughput
+ *   quorum_order.c    the rule for order in a quorum
  *   timeout_judge.c   the rules for the end of a wait */
 #ifndef SIM_HOT_H
 #define SIM_HOT_H
@@ -20,12 +21,19 @@ struct world;
 
 enum { HOT_KEY = 0, HARMLESS_STALL_US = 40000 };
 
+/* Of calm lives. */
+struct throughput {
+    uint64_t lives;
+    uint64_t grants;
+    uint64_t used;
+};
+
 /* Over all lives. */
 struct hot_counts {
     uint64_t step_outs;
-    uint64_t calm_lives;
-    uint64_t grants;   /* in those */
-    uint64_t used;
+    struct throughput calm;
+    struct throughput quorums;   /* a part of those */
+    uint64_t quorum_lives;
     uint64_t far_lives;
     uint64_t stalls;
     uint64_t free_grants;
@@ -48,11 +56,17 @@ struct hot {
     bool leaves_seats;    /* some holders of seats never release them        */
     int64_t latency_us;   /* of each server; up to twice that                */
     int64_t distance_us;  /* is added to each way, without jitter            */
+    int64_t skew_us;      /* the most by which a quorum's clocks differ      */
+    enum {
+        NEAR_NONE,        /* all servers are at that distance                */
+        NEAR_SAME,        /* one of a quorum's is not, for all clients       */
+        NEAR_OWN          /* each client is near another one                 */
+    } near;
     int64_t wait_ms;      /* of most waiters                                 */
     int64_t lease_ms;
     int64_t hold_us;      /* at most                                         */
     int arrivals;         /* in the line                                     */
-    int grants;
+    int grants;           /* of all servers together                         */
     int used;             /* grants that a program got                       */
     int waits;            /* calls that have had a ticket, and are over      */
     int end_scripts;      /* step-outs, last looks and undos                 */
@@ -74,12 +88,16 @@ dlock_options hot_options(struct hand *hand);
 /* Does this holder leave its lock to expire? */
 bool hot_forgets(const struct hand *hand);
 
+/* What each way between them takes, beyond the server's latency. */
+int64_t hot_distance_us(const struct world *world, int client, int server);
+
 /* When does a hand that has just become idle ask again? */
 int64_t hot_asks_at(struct world *world);
 
 void judge_hot_command(struct world *world, const struct order *order, const struct scene *scene);
 void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer);
 void judge_hot_end(struct world *world);
+void judge_quorum_turn(struct world *world, const struct order *order, const struct scene *scene);
 
 /* What these round trips add to the time that the rules allow a near server. 0 unless it is far. */
 int64_t far_trips_us(const struct world *world, int trips);

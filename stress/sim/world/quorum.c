@@ -29,16 +29,17 @@ void quorum_restart(struct world *world, struct server *server, int64_t at)
 void quorum_begin(struct world *world, int scale_ms)
 {
     struct quorum *quorum = &world->quorum;
-    bool same_clock = one_in(world, 2);
+    int64_t skew_us = world->hot.stands ? world->hot.skew_us : one_in(world, 2) ? MS : 0;
+    bool is_hot_from_the_start = world->hot.stands && world->strict_at == 0;
     int gone = one_in(world, 2) ? 0 : (int)between(world, 1, quorum->need - 1);
-    quorum->is_far = scale_ms >= 2 * FAR_LEASE_MS && one_in(world, 2);
+    quorum->is_far = !world->hot.stands && scale_ms >= 2 * FAR_LEASE_MS && one_in(world, 2);
     quorum->abstain_ms = one_in(world, 2) ? 0 : LONGEST * scale_ms;
     world->strict_at += world->strict_at > 0 ? 4 * SECOND : 0;   /* uptimes are rounded */
-    world->ends_at += 4 * SECOND;
+    world->ends_at += is_hot_from_the_start ? 0 : 4 * SECOND;
     for (int i = 0; i < world->server_count; i++) {
         struct server *server = &world->servers[i];
         server->clock_us =
-            same_clock ? world->servers[0].clock_us + pick(world, MS) : server->clock_us;
+            skew_us > 0 ? world->servers[0].clock_us + pick(world, skew_us) : server->clock_us;
         server->latency_us += quorum->is_far ? pick(world, FAR_US) : 0;
         quorum_restart(world, server, -1000 * SECOND);
     }
@@ -245,7 +246,7 @@ static void judge_score(struct world *world, struct hand *hand, double score)
 }
 
 /* A waiter keeps its first minority for two round trips to a majority: one for grants that are on
- * their way, and one to ask again. */
+ * their way, and one to ask again. After a step-out, no more grants are to come. */
 static void judge_giving_way(struct world *world, const struct server *server,
                              const struct holder *holder)
 {
@@ -255,7 +256,7 @@ static void judge_giving_way(struct world *world, const struct server *server,
     for (int i = 0; i < world->server_count; i++) {
         trips[i] = world->servers[i].gone ? NEVER : 2 * world->servers[i].latency_us;
     }
-    if (queues_in_peace(hand) && hand->began_at < holder->granted_at &&
+    if (queues_in_peace(hand) && !hand->stepped_out && hand->began_at < holder->granted_at &&
         kept_us < 2 * majority_value(world, trips)) {
         find(world, "client %d.%d gives way on server %d after only %lld us", hand->client->number,
              hand->number, server->number, (long long)kept_us);

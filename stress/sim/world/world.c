@@ -125,11 +125,14 @@ static void draw_setup(struct world *world, enum kind kind)
     }
 }
 
-/* All clients want one key, on one server, with Sentinel or in a cluster. */
+/* All clients want one key, on one server, with Sentinel, in a cluster or in a quorum. */
 static void draw_hot_setup(struct world *world)
 {
     static const enum kind setups[] = {KIND_PLAIN, KIND_SENTINELS, KIND_CLUSTER};
-    draw_setup(world, setups[world->seed % 3]);
+    enum kind setup = world->seed % 7 == 1   ? KIND_QUORUM_3
+                      : world->seed % 7 == 4 ? KIND_QUORUM_5
+                                             : setups[world->seed % 3];
+    draw_setup(world, setup);
 
     world->client_count = CLIENTS;
     world->lock_count = 1;
@@ -139,6 +142,7 @@ static void draw_hot_setup(struct world *world)
 
     static const int permits[] = {0, 0, 0, 2, 3, DLOCK_SHARED};
     world->permits = permits[pick(world, sizeof permits / sizeof *permits)];
+    world->permits = world->quorum.need > 0 ? 0 : world->permits;
     world->writers = world->permits == DLOCK_SHARED ? 2 : 12;
 }
 
