@@ -19,6 +19,8 @@ extern const struct trial service_trials[];
 extern const struct trial result_trials[];
 extern const struct trial quorum_result_trials[];
 extern const struct trial retry_trials[];
+extern const struct trial idle_trials[];
+extern const struct trial quorum_idle_trials[];
 extern const struct trial recovery_trials[];
 extern const struct trial sentinel_recovery_trials[];
 
