@@ -183,8 +183,10 @@ void judge_release(struct world *world, const struct hand *hand, int code)
     world->counts->repeated_releases += release->is_repeated;
     world->counts->repeated_after_rival += release->is_repeated && lost >= majority;
 
-    /* After its validity, a client cannot know that the parts were a majority all the time. */
-    bool may_have_gap = world->quorum.need > 0 && release->safe_until <= release->called_at;
+    /* After its validity, a client cannot know that the parts were a majority all the time.
+     * After a break they were not, even if it has been granted another part since. */
+    bool may_have_gap =
+        world->quorum.need > 0 && (release->safe_until <= release->called_at || hand->ousted);
 
     /* A break's message can come before the reply to a delayed release, which it has undone. */
     bool is_broken_in_delay = hand->ousted && release->delayed_until != 0;

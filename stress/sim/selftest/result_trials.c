@@ -160,6 +160,12 @@ static bool reports_a_lost_majority(struct world *world, bool excuse)
     return ends_with(hand, DLOCK_LOST);
 }
 
+static bool reports_a_broken_majority(struct world *world, bool excuse)
+{
+    world->clients[0].hands[0].ousted = excuse;
+    return reports_a_lost_majority(world, false);
+}
+
 static bool releases_a_minority(struct world *world, bool excuse)
 {
     struct hand *hand = release_call(world);
@@ -213,6 +219,7 @@ const struct trial result_trials[] = {
 
 const struct trial quorum_result_trials[] = {
     {reports_a_lost_majority, "the stored majority that it reports as lost was no longer valid"},
+    {reports_a_broken_majority, "a break has hit the stored majority that it reports as lost"},
     {releases_a_minority, "the release that returns true has found a majority"},
     {repeats_after_a_rival, "the release that ignores a rival on a quorum is a second call"},
     {calls_again_on_one_server, "the second call that ignores a rival is on a quorum"},
