@@ -91,6 +91,18 @@ void judge_pace(struct world *world, struct hand *hand, const struct scene *scen
     }
 }
 
+/* A hint names only the key. It reaches the factory's first waiter that rests, and those ahead. */
+static void pace_note_hint(struct client *client, int lock)
+{
+    for (int i = 0; i < client->hand_count; i++) {
+        struct hand *hand = &client->hands[i];
+        if (hand->key == lock) {
+            hand->rests_until = 0;
+            hand->looked_until = 0;
+        }
+    }
+}
+
 /* An ask that changes nothing must not wake another waiter. */
 void pace_note_command(struct world *world, const struct order *order, const struct scene *scene)
 {
@@ -102,8 +114,8 @@ void pace_note_command(struct world *world, const struct order *order, const str
 
     for (int i = 0; i < world->client_count * HANDS && may_hint; i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
-        if (hand->key == order->key && hand->sleeps[0].is_first) {
-            hand->rests_until = 0;
+        if (hand->doing == ASKING && hand->key == order->key && hand->sleeps[0].is_first) {
+            pace_note_hint(hand->client, order->key);
         }
     }
 }
