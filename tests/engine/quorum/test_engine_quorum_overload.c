@@ -320,6 +320,24 @@ TEST(far_servers_that_keep_sending_hints_do_not_count_as_silent)
     quorum_end();
 }
 
+/* The grants have the short lease, and with a server down the fence must be raised too. */
+TEST(far_servers_that_confirm_a_grant_do_not_count_as_silent)
+{
+    enum { VERY_FAR = 400, LONG_WAIT = 8000 };
+    for (int early_ms = VERY_FAR; early_ms < 4 * VERY_FAR; early_ms += VERY_FAR / 2) {
+        line_begin(".k.", VERY_FAR);
+        struct call *call = ask_for(0, WITH(.wait_ms = LONG_WAIT, .retry_delay_ms = 1));
+        run(LONG_WAIT - early_ms);
+        strike("f.f");
+
+        if (!within(LONG_WAIT, call)) {
+            assert_int_equal(dlock_why(&call->lock)->code, DLOCK_TIMEOUT);
+        }
+        run(2 * LEASE);
+        quorum_end();
+    }
+}
+
 TEST(a_short_stall_during_a_quorums_step_out_costs_no_connection)
 {
     enum { VERY_FAR = 100, LONG_WAIT = 2400 };
