@@ -62,6 +62,9 @@ typedef struct dlocki_waker {
     int write_fd;
 } dlocki_waker;
 
+/* Marks an EACCES or EPERM that socket() gave. From connect(), they may be a firewall's. */
+enum { DLOCKI_FROM_SOCKET = 1 << 20 };
+
 /* Distinguishes an exhausted resource from a call that the system lacks or a sandbox forbids. */
 static bool dlocki_is_shortage(int os_errno)
 {

@@ -27,7 +27,7 @@ static int dlocki_connect(void *context, const dlocki_address *address)
     int fd = dlocki_fd_keep(plugs, socket(family, DLOCKI_STREAM, 0));
     (void)context;
     if (fd < 0) {
-        return fd;
+        return fd == -EACCES || fd == -EPERM ? -(-fd | DLOCKI_FROM_SOCKET) : fd;
     }
     dlocki_socket_prepare(fd);
     if (family != AF_UNIX) {   /* best effort: the connection works without these options */

@@ -39,16 +39,23 @@ static const char *const dlocki_tls_settings[DLOCKI_TLS_FILES] = {"tls_ca_file",
 static const char dlocki_says_shut_down[] =
     "cannot be reached: OpenSSL was shut down by exit() or OPENSSL_cleanup()";
 
+/* A failed send is hidden from OpenSSL, and noted in `tls_errno`. The server's alert may give the
+ * reason, but OpenSSL 4 reads nothing after a failed send, and in a handshake no version does. */
 static int dlocki_bio_write(BIO *bio, const char *bytes, int count)
 {
     dlocki_link *link = (dlocki_link *)BIO_get_data(bio);
     const dlock_factory *factory = link->node->factory;
-    long sent = (factory->kernel->send)(factory->context, link->fd, bytes, (size_t)count);
     BIO_clear_retry_flags(bio);
+    if (link->tls_errno != 0) {
+        return count;
+    }
+
+    long sent = (factory->kernel->send)(factory->context, link->fd, bytes, (size_t)count);
     if (sent == -EAGAIN) {
         BIO_set_retry_write(bio);
     } else if (sent < 0) {
         link->tls_errno = (int)-sent;
+        return count;
     }
     return sent > 0 ? (int)sent : -1;
 }

@@ -2,12 +2,31 @@
 #pragma once
 #include "base/config.h"
 #include "url/url.h"
+#include "protocol/transport_errors.h"
 #include "factory/factory.h"
 #include "factory/calls.h"
 #include "tls/base.h"
 #include "tls/context.h"
 
-/* Why the server's certificate is refused, or the server refuses ours; NULL = neither happened.
+/* Does this error of OpenSSL stand for an alert that the server has sent? */
+static bool dlocki_is_alert(int reason)
+{
+    return reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UCHAR_MAX;
+}
+
+/* NULL = the alert fits an outage. */
+static const char *dlocki_alert_says(int alert, const char **detail)
+{
+    const dlocki_transport_error error = dlocki_transport_error_of(DLOCKI_ALERT, alert);
+    if (error.kind == DLOCKI_IS_OUTAGE || error.says != NULL) {
+        return error.says;
+    }
+
+    *detail = SSL_alert_desc_string_long(alert);
+    return "refuses this client with a TLS alert: ";
+}
+
+/* Why the server's certificate is refused, or the server refuses us; NULL = neither happened.
  * For a rare fault it sets `detail` to OpenSSL's words. `minimum` is our oldest version of TLS. */
 static const char *dlocki_tls_says(long verified, int reason, long minimum, const char **detail)
 {
@@ -40,25 +59,19 @@ static const char *dlocki_tls_says(long verified, int reason, long minimum, cons
     case SSL_R_PACKET_LENGTH_TOO_LONG:
     case SSL_R_UNEXPECTED_MESSAGE:
         return "does not speak TLS: without it the URL begins with redis://";
-    case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
-        return "refuses the TLS handshake; perhaps it wants a certificate: tls_cert_file";
-    case SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED:
-    case SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
-    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED:
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED:
-    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
-    case SSL_R_TLSV1_ALERT_ACCESS_DENIED:
-    case SSL_R_TLSV1_ALERT_DECRYPT_ERROR:
-    case SSL_R_TLSV1_ALERT_UNKNOWN_CA:
-        return "wants a client certificate that it trusts: tls_cert_file and tls_key_file";
+    case SSL_R_DH_KEY_TOO_SMALL:
+    case SSL_R_WRONG_SIGNATURE_TYPE:
+    case SSL_R_UNSAFE_LEGACY_RENEGOTIATION_DISABLED:
+        return "uses weak TLS settings that this host's OpenSSL does not allow: its DH key, its "
+               "signature or its renegotiation";
     case SSL_R_UNSUPPORTED_PROTOCOL:
     case SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
         return minimum > TLS1_2_VERSION
                    ? "speaks only versions of TLS before 1.3, the MinProtocol of openssl.cnf"
                    : "speaks only versions of TLS before 1.2";
     default:
-        return NULL;
+        return dlocki_is_alert(reason) ? dlocki_alert_says(reason - SSL_AD_REASON_OFFSET, detail)
+                                       : NULL;
     }
 }
 
@@ -106,7 +119,7 @@ static long dlocki_tls_result(dlocki_link *link, int done, int wants, bool *want
         return done;
     }
     if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE) {
-        return -EAGAIN;
+        return link->tls_errno != 0 ? -link->tls_errno : -EAGAIN;
     }
     if (error != SSL_ERROR_ZERO_RETURN) {
         const dlock_factory *factory = link->node->factory;
@@ -115,6 +128,7 @@ static long dlocki_tls_result(dlocki_link *link, int done, int wants, bool *want
             dlocki_tls_explain((dlocki_tls *)factory->tls, verified, reason);
     }
     if (link->connection.tls_says != NULL) {
+        link->connection.has_alert = dlocki_is_alert(reason);
         return -EPROTO;
     }
     return error == SSL_ERROR_ZERO_RETURN || link->tls_ended || link->tls_errno != 0
@@ -124,8 +138,9 @@ static long dlocki_tls_result(dlocki_link *link, int done, int wants, bool *want
 
 /* Sets the name that the certificate must have. A final dot is for the resolver: SNI forbids it,
  * and few certificates have it. A lone dot stays, because an empty name turns the check off. */
-static bool dlocki_tls_expect(SSL *tls, const char *host)
+static bool dlocki_tls_expect(dlocki_link *link, const char *host)
 {
+    SSL *tls = (SSL *)link->tls;
     X509_VERIFY_PARAM *checks = SSL_get0_param(tls);
     char name[DLOCKI_HOST_MAX + 1];
     int length = (int)strlen(host);
@@ -135,6 +150,11 @@ static bool dlocki_tls_expect(SSL *tls, const char *host)
         return true;
     }
     if (X509_VERIFY_PARAM_set1_host(checks, name, 0) != 1) {
+        /* OpenSSL 4 rejects some names, and reports that in the same way as a lack of memory. */
+        if (X509_VERIFY_PARAM_set1_host(checks, "localhost", 0) == 1) {
+            link->connection.tls_says = "has a name that OpenSSL rejects: set tls_server_name to a "
+                                        "valid name that its certificate has";
+        }
         return false;
     }
     if (host[length] != 0) {   /* OpenSSL 4 rejects the dot, and then only `name` matches */
@@ -143,7 +163,7 @@ static bool dlocki_tls_expect(SSL *tls, const char *host)
     return SSL_set_tlsext_host_name(tls, name) == 1;
 }
 
-/* Sets up TLS on a new connection; false: no memory. */
+/* Sets up TLS on a new connection; false: no memory, or `tls_says` is set. */
 static bool dlocki_tls_begin(dlocki_link *link)
 {
     const dlock_factory *factory = link->node->factory;
@@ -156,7 +176,7 @@ static bool dlocki_tls_begin(dlocki_link *link)
     tls = SSL_new(shared->context);
     link->tls = tls;
     if (bio == NULL || tls == NULL || !dlocki_identity_use(&shared->identity, tls) ||
-        !dlocki_tls_expect(tls, name[0] != 0 ? name : link->place->host)) {
+        !dlocki_tls_expect(link, name[0] != 0 ? name : link->place->host)) {
         BIO_free(bio);
         ERR_clear_error();
         return false;
@@ -173,13 +193,19 @@ static int dlocki_tls_shake(dlocki_link *link)
 {
     long shaken;
     if (link->tls == NULL && dlocki_tls_usable() && !dlocki_tls_begin(link)) {
-        return ENOMEM;
+        return link->connection.tls_says != NULL ? EPROTO : ENOMEM;
     }
     if (!dlocki_tls_enter(link)) {
         return EPROTO;
     }
     shaken = dlocki_tls_result(link, SSL_do_handshake((SSL *)link->tls), SSL_ERROR_WANT_READ,
                                &link->tls_reads);
+    if (shaken > 0 && link->tls_errno != 0) {   /* its last send has failed: look for an alert */
+        char byte;
+        (void)dlocki_tls_result(link, SSL_read((SSL *)link->tls, &byte, 1), SSL_ERROR_WANT_READ,
+                                &link->tls_reads);
+        return EPROTO;
+    }
     return shaken > 0 ? 0 : shaken == -EAGAIN ? EAGAIN : EPROTO;
 }
 
@@ -228,7 +254,7 @@ static long dlocki_tls_send(dlocki_link *link, const void *bytes, size_t count)
     sent = dlocki_tls_result(link, SSL_write((SSL *)link->tls, bytes, (int)link->tls_record),
                              SSL_ERROR_WANT_READ, &link->tls_reads);
     link->tls_record = sent == -EAGAIN ? link->tls_record : 0;
-    return sent;
+    return sent > 0 && link->tls_errno != 0 ? -link->tls_errno : sent;
 }
 
 static long dlocki_tls_receive(dlocki_link *link, void *bytes, size_t count)

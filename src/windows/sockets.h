@@ -17,6 +17,14 @@ static int dlocki_errno_of(int error)
         {WSAENOBUFS, ENOMEM},
         {WSAEHOSTUNREACH, EHOSTUNREACH},
         {WSAENETUNREACH, ENETUNREACH},
+        {WSAEAFNOSUPPORT, EAFNOSUPPORT},
+        {WSAEPROTONOSUPPORT, EPROTONOSUPPORT},
+        {WSAESOCKTNOSUPPORT, EPROTONOSUPPORT},
+        {WSAEPROTOTYPE, EPROTOTYPE},
+        {WSAENOTSOCK, ENOTSOCK},
+        {WSAEFAULT, EFAULT},
+        {WSAEISCONN, EISCONN},
+        {WSAEALREADY, EALREADY},
     };
 
     for (size_t i = 0; i < sizeof pairs / sizeof *pairs; i++) {

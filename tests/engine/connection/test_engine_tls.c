@@ -266,11 +266,11 @@ TEST(a_final_dot_is_left_out_of_the_name_check_and_of_sni)
     static const struct {
         const char *url;
         const char *name;
-        bool matches;
+        enum { MATCHES, DIFFERS, IS_INVALID } kind;
     } cases[] = {
-        {"rediss://model.:6379", NULL, true},      {"rediss://other:6379", "model.", true},
-        {"rediss://other.:6379", NULL, false},     {"rediss://model:6379", ".", false},
-        {"rediss://model:6379", "model..", false},
+        {"rediss://model.:6379", NULL, MATCHES},        {"rediss://other:6379", "model.", MATCHES},
+        {"rediss://other.:6379", NULL, DIFFERS},        {"rediss://model:6379", ".", IS_INVALID},
+        {"rediss://model:6379", "model..", IS_INVALID},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct world *world = world_begin();
@@ -279,16 +279,210 @@ TEST(a_final_dot_is_left_out_of_the_name_check_and_of_sni)
         world->url = cases[i].url;
         config.tls_server_name = cases[i].name;
         dlock_factory *factory = world_open(world, &config);
-        if (cases[i].matches) {
+        if (cases[i].kind == MATCHES) {
             works_again(factory, "k");
             SSL *server = wire_at(factory->node.link.fd)->tls;
             assert_string_equal(SSL_get_servername(server, TLSEXT_NAMETYPE_host_name), "model");
         } else {
             assert_no(dlock_acquire(factory, &lock, "k", &lease), &lock, DLOCK_REFUSED);
-            assert_non_null(strstr(dlock_why(&lock)->text, "another host"));
+            bool is_rejected = cases[i].kind == IS_INVALID && OPENSSL_VERSION_NUMBER >= 0x40000000;
+            const char *words = is_rejected ? "a name that OpenSSL rejects" : "another host";
+            assert_non_null(strstr(dlock_why(&lock)->text, words));
         }
         world_close_clean(world, factory);
     }
+}
+
+/* --------------------------------------------------------------------------------------- alerts */
+
+static const dlock_options fails_open = {.fail_open = true};
+
+static struct {
+    dlocki_kernel kernel;
+    int alert;             /* the reply to a ClientHello                           */
+    int alerting;          /* at this number of the first addresses                */
+    size_t read;           /* bytes of the alert                                   */
+    int failing_send;      /* the number of the send that arrives, but fails       */
+    bool is_broken;        /* all sends on the current connection fail             */
+    bool garbles;          /* the server gets an invalid record after the next one */
+} the_peer;
+
+static int peer_connect(void *world, const dlocki_address *address)
+{
+    the_peer.read = 0;
+    the_peer.is_broken = false;
+    return secured_connect(world, address);
+}
+
+static long peer_send(void *world, int fd, const void *bytes, size_t count)
+{
+    static const unsigned char unknown_type[] = {99, 3, 3, 0, 1, 0};
+    if (the_peer.is_broken) {
+        return -EPIPE;
+    }
+
+    long sent = secured_send(world, fd, bytes, count);
+    if (the_peer.garbles) {
+        the_peer.garbles = false;
+        (void)BIO_write(SSL_get_rbio(wire_at(fd)->tls), unknown_type, sizeof unknown_type);
+        wire_turn(world, fd);
+    }
+    return --the_peer.failing_send == 0 ? -EPIPE : sent;
+}
+
+static long peer_receive(void *world, int fd, void *bytes, size_t count)
+{
+    const unsigned char fatal[] = {21, 3, 3, 0, 2, 2, (unsigned char)the_peer.alert};
+    if (socket_at(world, fd)->address - the_world.addresses >= the_peer.alerting) {
+        return secured_receive(world, fd, bytes, count);
+    }
+
+    size_t left = sizeof fatal - the_peer.read;
+    count = count < left ? count : left;
+    memcpy(bytes, fatal + the_peer.read, count);
+    the_peer.read += count;
+    return (long)count;
+}
+
+static dlock_factory *peer_begin(int version, int alert, int alerting)
+{
+    struct world *world = world_begin();
+    dlock_config config = secured_begin(world, version);
+    memset(&the_peer, 0, sizeof the_peer);
+    the_peer.kernel = secured_kernel;
+    the_peer.kernel.connect = peer_connect;
+    the_peer.kernel.send = peer_send;
+    the_peer.kernel.receive = peer_receive;
+    the_peer.alert = alert;
+    the_peer.alerting = alerting;
+
+    world->kernel = &the_peer.kernel;
+    world->latency_ms = 1;
+    return world_open(world, &config);
+}
+
+static bool alert_fits_an_outage(int alert)
+{
+    return alert == SSL_AD_CLOSE_NOTIFY || alert == SSL_AD_USER_CANCELLED ||
+           alert == SSL_AD_INTERNAL_ERROR || alert == SSL_AD_BAD_RECORD_MAC ||
+           alert == SSL_AD_DECRYPTION_FAILED || alert == SSL_AD_RECORD_OVERFLOW ||
+           alert == SSL_AD_DECOMPRESSION_FAILURE || alert == SSL_AD_DECODE_ERROR;
+}
+
+TEST(each_alert_is_a_refusal_unless_it_fits_an_outage)
+{
+    dlock_factory *factory = peer_begin(TLS1_3_VERSION, 0, 1);
+    for (int alert = 0; alert <= UCHAR_MAX; alert++) {
+        dlock_lock lock = DLOCK_INIT;
+        the_peer.alert = alert;
+        world_sleep(&the_world, 5000);   /* so that the call does not skip the server */
+
+        bool continues = dlock_acquire(factory, &lock, "k", &fails_open);
+        assert_int_equal(continues, alert_fits_an_outage(alert));
+        assert_code(&lock, continues ? DLOCK_OK : DLOCK_REFUSED);
+        assert_int_equal(strstr(dlock_why(&lock)->text, "maxclients") != NULL, continues);
+        (void)dlock_release(&lock);
+    }
+    world_close(&the_world, factory);
+}
+
+TEST(an_alert_is_named)
+{
+    static const struct {
+        int alert;
+        const char *words;
+    } cases[] = {{SSL_AD_UNRECOGNIZED_NAME, "tls_server_name"},
+                 {SSL_AD_INSUFFICIENT_SECURITY, "TLS alert: insufficient security"},
+                 {200, "TLS alert"}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        dlock_factory *factory = peer_begin(TLS1_3_VERSION, cases[i].alert, 1);
+        dlock_lock lock = DLOCK_INIT;
+        assert_no(dlock_acquire(factory, &lock, "k", &waits), &lock, DLOCK_REFUSED);
+        assert_non_null(strstr(dlock_why(&lock)->text, cases[i].words));
+        world_close(&the_world, factory);
+    }
+}
+
+/* One of several proxies may lack the name. */
+TEST(after_an_alert_the_next_address_is_tried)
+{
+    enum { WORKS, IS_DOWN, ALERTS, WAYS };
+    for (int last = 0; last < WAYS; last++) {
+        dlock_factory *factory =
+            peer_begin(TLS1_3_VERSION, SSL_AD_UNRECOGNIZED_NAME, last == ALERTS ? 3 : 2);
+        the_world.address_count = 3;
+        the_world.addresses[2].now_errno = last == IS_DOWN ? ECONNREFUSED : 0;
+
+        for (int i = 0; i < 5; i++) {
+            dlock_lock lock = DLOCK_INIT;
+            assert_int_equal(dlock_acquire(factory, &lock, "k", &fails_open), last == WORKS);
+            assert_false(dlock_is_degraded(&lock));
+            assert_code(&lock, last == WORKS ? DLOCK_OK : DLOCK_REFUSED);
+            (void)dlock_release(&lock);
+        }
+        world_close(&the_world, factory);
+    }
+}
+
+/* The server's reset can come before the handshake's last send, or before the first command. */
+TEST(an_alert_is_read_after_a_send_has_failed)
+{
+    static const struct {
+        int version;
+        int send;
+    } cases[] = {{TLS1_2_VERSION, 2}, {TLS1_3_VERSION, 2}, {TLS1_3_VERSION, 3}};
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        dlock_factory *factory = peer_begin(cases[i].version, 0, 0);
+        SSL_CTX_set_verify(server_tls, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
+        the_peer.failing_send = cases[i].send;
+
+        dlock_lock lock = DLOCK_INIT;
+        assert_no(dlock_acquire(factory, &lock, "k", &fails_open), &lock, DLOCK_REFUSED);
+        assert_non_null(strstr(dlock_why(&lock)->text, "tls_cert_file"));
+        assert_int_equal(the_world.connects, 1);
+        world_close(&the_world, factory);
+    }
+}
+
+TEST(a_handshake_ends_at_once_if_a_send_fails)
+{
+    for (int i = 0; i < 4; i++) {
+        dlock_factory *factory = peer_begin(versions[i % 2], 0, 0);
+        the_peer.failing_send = 1 + i / 2;
+        int64_t began_at = the_world.now;
+
+        dlock_lock lock = DLOCK_INIT;
+        assert_no(dlock_acquire(factory, &lock, "k", &lease), &lock, DLOCK_UNREACHABLE);
+        assert_non_null(strstr(dlock_why(&lock)->text, "aborted the TLS handshake"));
+        assert_in_range(the_world.now - began_at, 0, 10);
+        world_close(&the_world, factory);
+    }
+}
+
+TEST(a_command_is_repeated_at_once_if_its_send_fails)
+{
+    dlock_factory *factory = peer_begin(TLS1_3_VERSION, 0, 0);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(factory, &lock, "k", &lease), &lock);
+
+    the_peer.is_broken = true;
+    int64_t began_at = the_world.now;
+    assert_yes(dlock_release(&lock), &lock);
+    assert_in_range(the_world.now - began_at, 0, 100);
+    assert_int_equal(the_world.connects, 2);
+    world_close(&the_world, factory);
+}
+
+TEST(a_release_that_an_alert_cuts_off_is_repeated)
+{
+    dlock_factory *factory = peer_begin(TLS1_3_VERSION, 0, 0);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(factory, &lock, "k", &lease), &lock);
+
+    the_peer.garbles = true;
+    assert_yes(dlock_release(&lock), &lock);
+    assert_int_equal(the_world.connects, 2);
+    world_close(&the_world, factory);
 }
 
 /* What the server is, or wants, and what is to be changed. */
@@ -322,12 +516,16 @@ TEST(each_reason_says_what_helps)
         {X509_V_OK, SSL_R_TLSV1_ALERT_ACCESS_DENIED, "tls_cert_file"},
         {X509_V_OK, SSL_R_TLSV1_ALERT_UNKNOWN_CA, "tls_cert_file"},
         {X509_V_OK, SSL_R_TLSV1_ALERT_DECRYPT_ERROR, "tls_cert_file"},
+        {X509_V_OK, SSL_R_DH_KEY_TOO_SMALL, "does not allow"},
+        {X509_V_OK, SSL_R_WRONG_SIGNATURE_TYPE, "does not allow"},
+        {X509_V_OK, SSL_R_UNSAFE_LEGACY_RENEGOTIATION_DISABLED, "does not allow"},
         {X509_V_OK, SSL_R_UNSUPPORTED_PROTOCOL, "1.2"},
         {X509_V_OK, SSL_R_TLSV1_ALERT_PROTOCOL_VERSION, "1.2"},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         const char *says = dlocki_tls_says(cases[i].verified, cases[i].reason, TLS1_2_VERSION,
                                            &(const char *){""});
+        assert_non_null(says);
         assert_non_null(strstr(says, cases[i].word));
     }
     assert_null(dlocki_tls_says(X509_V_OK, 0, TLS1_2_VERSION, NULL));

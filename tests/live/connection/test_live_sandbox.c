@@ -144,6 +144,25 @@ TEST(without_uname_the_name_has_no_host, LIVE)
     in_sandboxes(state, lacks_host_name);
 }
 
+static int lacks_sockets(void *url)
+{
+    forbid(SYS_socket);
+#ifdef SYS_socketcall
+    forbid(SYS_socketcall);
+#endif
+    dlock_factory *factory = dlock_open(url, NULL, NULL);
+    child_check(!dlock_acquire(factory, &held, "k", &(dlock_options){.fail_open = true}));
+    child_check(dlock_why(&held)->os_errno == refusal);
+    child_check(strstr(dlock_why(&held)->text, "cannot create a socket") != NULL);
+    dlock_close(factory);
+    return 0;
+}
+
+TEST(without_sockets_fail_open_does_not_apply, LIVE)
+{
+    in_sandboxes(state, lacks_sockets);
+}
+
 static int lacks_threads(void *url)
 {
     forbid(SYS_clone);
