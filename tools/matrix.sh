@@ -182,7 +182,7 @@ run() {
         lua54) port 'Lua 5.4' lua54.sh "$PORTABLE" ;;
         macos) port 'macOS, compiled only' zig.sh macos ;;
         freebsd) port 'FreeBSD, compiled only' zig.sh freebsd ;;
-        openssl) port 'OpenSSL 4, compiled only' openssl.sh ;;
+        openssl) port 'OpenSSL 4' openssl.sh ;;
         python) port 'a wheel from Python 3.15 on 3.9' python.sh ;;
         kqueue) port 'emulated kqueue' kqueue.sh ;;
         *) port "$part" linux.sh "$part" ;;

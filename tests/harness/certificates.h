@@ -72,6 +72,16 @@ static inline bool certificate_sign(struct certificate *made, const struct certi
            certificate_write(made->key_file, NULL, made->key, NULL);
 }
 
+static inline bool certificate_entitle(X509 *x509, const unsigned char *title)
+{
+    X509_NAME *name = X509_NAME_new();
+    bool is_set = name != NULL &&
+                  X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, title, -1, -1, 0) == 1 &&
+                  X509_set_subject_name(x509, name) == 1;
+    X509_NAME_free(name);
+    return is_set;
+}
+
 /* One that an authority has signed, and is good for `names`, such as "DNS:localhost,IP:127.0.0.1";
  * or, where that is NULL, an authority of this name. It begins and ends so many days from now. */
 static inline bool certificate_make(struct certificate *made, const struct certificate *authority,
@@ -87,8 +97,7 @@ static inline bool certificate_make(struct certificate *made, const struct certi
            ASN1_INTEGER_set(X509_get_serialNumber(x509), ++serial) == 1 &&
            X509_gmtime_adj(X509_getm_notBefore(x509), begins * CERTIFICATE_DAY) != NULL &&
            X509_gmtime_adj(X509_getm_notAfter(x509), ends * CERTIFICATE_DAY) != NULL &&
-           X509_NAME_add_entry_by_txt(X509_get_subject_name(x509), "CN", MBSTRING_ASC, title, -1,
-                                      -1, 0) == 1 &&
+           certificate_entitle(x509, title) &&
            (authority == made ? certificate_extend(x509, NID_basic_constraints, "critical,CA:TRUE")
                               : certificate_extend(x509, NID_subject_alt_name, names)) &&
            certificate_sign(made, authority);

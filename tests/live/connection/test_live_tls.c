@@ -313,7 +313,7 @@ static void configure_openssl(const char *section, const char *line)
     NCONF_free(configuration);
 }
 
-static int child_follows_the_minimum(void *url)
+static int child_raises_the_minimum(void *url)
 {
     const dlock_config config = trusting();
     configure_openssl("tls", "MinProtocol = TLSv1");
@@ -321,9 +321,14 @@ static int child_follows_the_minimum(void *url)
     const dlocki_tls *tls = factory->tls;
     child_check(SSL_CTX_get_min_proto_version(tls->context) == TLS1_2_VERSION);
     dlock_close(factory);
+    return 0;
+}
 
+static int child_follows_the_minimum(void *url)
+{
+    const dlock_config config = trusting();
     configure_openssl("tls", "MinProtocol = TLSv1.3");
-    factory = dlock_open(url, &config, NULL);
+    dlock_factory *factory = dlock_open(url, &config, NULL);
     dlock_lock lock = DLOCK_INIT;
     child_check(!dlock_acquire(factory, &lock, "k", &waits));
     child_check(dlock_why(&lock)->code == DLOCK_REFUSED);
@@ -336,6 +341,7 @@ TEST(the_minimum_version_of_the_system_is_raised_but_never_lowered)
 {
     struct peer peer;
     peer_start(&peer, &server_good, "no", "TLSv1.2");
+    assert_int_equal(child_wait(child_start(child_raises_the_minimum, peer.url)), 0);
     assert_int_equal(child_wait(child_start(child_follows_the_minimum, peer.url)), 0);
     peer_stop(&peer);
 }
@@ -467,7 +473,11 @@ TEST(a_certificate_may_have_the_final_dot_too)
     dlock_config config = trusting();
     peer_start(&peer, &server_dotted, "no", "TLSv1.3");
     config.tls_server_name = "redis.example.";
+#if OPENSSL_VERSION_NUMBER >= 0x40000000   /* it accepts no such name */
+    check_refused(peer.url, &config, DLOCK_REFUSED, "has a certificate for another host");
+#else
     assert_true(locks(peer.url, &config));
+#endif
     peer_stop(&peer);
 }
 

@@ -148,11 +148,13 @@ TEST(the_program_may_use_openssl_before_it_opens_a_factory)
     assert_int_equal(run("OpenSSL first, reconnects, closes"), 0);
 }
 
+#if OPENSSL_VERSION_NUMBER < 0x40000000   /* version 4 keeps working, even after its cleanup */
 TEST(after_openssl_has_shut_down_calls_fail_and_the_lock_is_left_to_expire)
 {
     assert_int_equal(run("loaded late, fails, closes"), 1);
     assert_int_equal(run("loaded late, reconnects, fails, closes"), 1);
 }
+#endif
 
 TEST(a_program_that_loads_the_library_late_can_turn_the_exit_handler_off)
 {
