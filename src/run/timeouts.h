@@ -50,9 +50,20 @@ static bool dlocki_node_is_silent(const dlocki_node *node, const dlocki_record *
     DLOCKI_EACH_LINK (link, node) {
         bool is_silent = dlocki_awaits_since(link) <= since ||
                          dlocki_shows_outage(dlocki_evidence_since(link, lock->_began_at));
-        are_all_silent = are_all_silent && (is_silent || dlocki_is_server_link(link));
+        bool is_sentinel = !dlocki_is_server_link(link) && !link->is_spare;
+        are_all_silent = are_all_silent && (is_silent || !is_sentinel);
     }
     return are_all_silent || dlocki_awaits_since(&node->link) <= since;
+}
+
+/* Has the link gone from one silent address to the next for this time? The present one counts only
+ * if it was dialled before the call's deadline. */
+static bool dlocki_addresses_are_silent(const dlocki_link *link, const dlocki_record *lock,
+                                        int64_t span_ms)
+{
+    bool has_moved_on = link->state == DLOCKI_LINK_CONNECTING && link->fd >= 0 && link->met_silence;
+    return has_moved_on && link->opened_at <= link->node->factory->now - span_ms &&
+           dlocki_awaits_since(link) < lock->_deadline;
 }
 
 /* A poll has ended after this timer. Even if that is only just so, the first poll for a while may
@@ -81,7 +92,8 @@ static bool dlocki_was_too_slow(const dlocki_node *node, const dlocki_record *lo
         return false;   /* a refusal has taken some of that time */
     }
     if (dlocki_was_held_up(lock)) {
-        return dlocki_node_is_silent(node, lock, span_ms / 2 + 1);
+        return dlocki_node_is_silent(node, lock, span_ms / 2 + 1) ||
+               dlocki_addresses_are_silent(&node->link, lock, span_ms / 2 + 1);
     }
     if (span_ms < factory->connect_timeout_ms + factory->reply_timeout_ms) {
         return true;

@@ -24,6 +24,7 @@ static dlocki_sentinel *dlocki_sentinel_add(dlocki_sentinels *sentinels, const d
             spare->is_used = true;
             spare->epoch = -1;
             spare->link.place = place;
+            spare->link.is_spare = false;
             sentinels->count++;
             return spare;
         }
@@ -38,6 +39,7 @@ static void dlocki_sentinel_drop(dlocki_sentinel *sentinel)
     dlocki_link_back_off(link, true);
     link->naming = DLOCKI_NAMING_NONE;
     link->pin.length = 0;
+    link->is_spare = true;
 
     memset(sentinel, 0, offsetof(dlocki_sentinel, text));
     link->node->sentinels->count_at = link->node->factory->now;

@@ -2,6 +2,7 @@
 #include "tests/engine/quorum/quorum.h"
 
 #include "tests/engine/bursts.h"
+#include "tests/engine/outages.h"
 #include "tests/harness/scripted/fake_tls.h"
 
 enum { SHORT = 50, BLOCKED = BOUND + 500 };
@@ -186,6 +187,60 @@ TEST(an_address_that_a_blocked_loop_has_not_tried_has_no_outage)
     the_world.addresses[0].later_errno = ECONNREFUSED;
     assert_result(ask_and_block(FAILS_OPEN, BLOCKED), false, "");
     evidence_end();
+}
+
+TEST(a_silent_address_says_nothing_of_one_that_is_dialled_too_late)
+{
+    evidence_begin(LATENCY);
+    the_world.address_count = 2;
+    the_world.addresses[0].delay_ms = DLOCKI_NEVER;
+    const dlock_options options = {.fail_open = true, .wait_ms = 800};
+    assert_result(ask_and_block(&options, options.wait_ms + SHORT), false, "was blocked");
+    evidence_end();
+}
+
+TEST(an_address_that_refuses_at_once_has_not_used_the_time_of_a_blocked_loop)
+{
+    evidence_begin(SHORT);
+    the_world.address_count = 2;
+    the_world.addresses[0].later_errno = ECONNREFUSED;
+    the_world.addresses[1].delay_ms = SHORT;
+    const dlock_options options = {.fail_open = true, .wait_ms = 800};
+    assert_result(ask_and_block(&options, options.wait_ms - SETTLE), false, "was blocked");
+    evidence_end();
+}
+
+TEST(an_attempt_to_connect_that_no_poll_has_followed_is_no_outage)
+{
+    evidence_begin(LATENCY);
+    const dlock_options options = {.fail_open = true, .wait_ms = BOUND};
+    const struct call *call = ask_and_block(&options, BLOCKED);
+    ask_for(0, ONCE);   /* this drops that attempt */
+    assert_result(call, false, "");
+    evidence_end();
+}
+
+static void server_begin(void)
+{
+    evidence_begin(LATENCY);
+}
+
+static void addresses_begin(void)
+{
+    server_begin();
+    the_world.address_count = 3;
+}
+
+static void three_begin(void)
+{
+    quorum_begin("...", 1);
+}
+
+TEST(a_busy_loop_continues_while_all_addresses_are_silent)
+{
+    assert_busy_loop_continues(server_begin);
+    assert_busy_loop_continues(addresses_begin);
+    assert_busy_loop_continues(three_begin);
 }
 
 TEST(the_end_of_an_idle_connection_is_no_outage)
