@@ -64,4 +64,36 @@ static inline void assert_busy_loop_continues(void (*set_up)(void))
     }
 }
 
+/* Calls with fail_open wait for "k", which is held. All servers stall from `lead_ms` before the
+ * end of that wait. */
+static inline void assert_waiters_time_out(int64_t wait_ms, int64_t lead_ms)
+{
+    const dlock_options options = {.wait_ms = wait_ms, .fail_open = true};
+    const struct call *calls = &the_crowd.calls[the_crowd.call_count];
+    int told = the_crowd.told;
+    for (int i = 0; i < STALLED_WAITERS; i++) {
+        crowd_acquire(&the_crowd, 0, "k", &options);
+    }
+    crowd_run(&the_crowd, wait_ms - lead_ms);
+    server_stops(&the_world);
+    crowd_until(&the_crowd, told + STALLED_WAITERS);
+
+    for (int i = 0; i < STALLED_WAITERS; i++) {
+        assert_no(calls[i].answer, &calls[i].lock, DLOCK_TIMEOUT);
+    }
+}
+
+/* The stall is shorter than command_timeout_ms, and meets a waiter's check at any stage. `set_up`
+ * opens the factory, and lets a ghost hold "k". */
+static inline void assert_short_stall_is_no_outage(void (*set_up)(void))
+{
+    for (int64_t wait_ms = 1200; wait_ms < 9000; wait_ms += 173) {
+        for (int64_t lead_ms = 380; lead_ms < DLOCK_DEFAULT_COMMAND_TIMEOUT_MS; lead_ms += 280) {
+            set_up();
+            assert_waiters_time_out(wait_ms, lead_ms);
+            outage_end();
+        }
+    }
+}
+
 #endif /* ENGINE_OUTAGES_H */

@@ -31,6 +31,17 @@ TEST(a_dead_host_of_the_url_is_no_outage_for_a_blocked_loop)
     outage_end();
 }
 
+static void holder_begin(void)
+{
+    replicas_begin();
+    ghost_hold(at_key("k"), "k", AGES);
+}
+
+TEST(a_short_stall_of_a_cluster_lets_no_waiter_join_the_holder)
+{
+    assert_short_stall_is_no_outage(holder_begin);
+}
+
 int main(void)
 {
     watchdog(60);

@@ -243,6 +243,35 @@ TEST(a_busy_loop_continues_while_all_addresses_are_silent)
     assert_busy_loop_continues(three_begin);
 }
 
+static void holder_begin(void)
+{
+    server_begin();
+    ghost_hold(&the_world, "k", AGES);
+}
+
+static void quorum_holder_begin(void)
+{
+    quorum_begin("hhh", 1);
+}
+
+TEST(a_short_stall_lets_no_waiter_join_the_holder)
+{
+    assert_short_stall_is_no_outage(holder_begin);
+    assert_short_stall_is_no_outage(quorum_holder_begin);
+}
+
+TEST(a_waiter_continues_after_a_check_has_failed)
+{
+    for (int way = 0; way < 4; way++) {
+        (way < 2 ? holder_begin : quorum_holder_begin)();
+        const struct call *call = ask_for(0, &(dlock_options){.fail_open = true, .wait_ms = 9000});
+        run(PAUSE);
+        (way % 2 == 0 ? server_stops : hosts_vanish)(&the_world);
+        assert_result(call, true, "");
+        outage_end();
+    }
+}
+
 TEST(the_end_of_an_idle_connection_is_no_outage)
 {
     works_again(evidence_begin(LATENCY), "k");

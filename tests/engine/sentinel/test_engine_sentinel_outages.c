@@ -26,6 +26,16 @@ TEST(a_sentinel_that_works_leaves_a_blocked_loop_no_outage)
     outage_end();
 }
 
+static void holder_begin(void)
+{
+    ghost_hold(begin()->world, "k", 1000000);
+}
+
+TEST(a_short_stall_of_the_master_lets_no_waiter_join_the_holder)
+{
+    assert_short_stall_is_no_outage(holder_begin);
+}
+
 int main(void)
 {
     watchdog(60);
