@@ -265,6 +265,25 @@ TEST(a_repeated_release_on_a_quorum_finds_an_earlier_rival)
     quorum_end();
 }
 
+/* A release that finds only its ticket may still serve the queue. */
+TEST(only_one_flag_of_a_release_says_that_the_lock_was_held)
+{
+    static const int others[] = {DLOCKI_LUA_TICKET_REMOVED,
+                                 DLOCKI_LUA_TICKET_REMOVED | DLOCKI_LUA_HANDED_OVER,
+                                 DLOCKI_LUA_TICKET_REMOVED | DLOCKI_LUA_NOT_NOTIFIED};
+    for (size_t i = 0; i < 2 * COUNT(others); i++) {
+        bool was_held = i % 2 == 1;
+        char reply[16];
+        (void)snprintf(reply, sizeof reply, ":%d\r\n",
+                       others[i / 2] | (was_held ? DLOCKI_LUA_WAS_HELD : 0));
+        struct call *holder = working_holder(ONCE);
+        world_answer(&the_world, RELEASE, reply);
+        assert_int_equal(dlock_release(&holder->lock), was_held);
+        assert_int_equal(dlock_why(&holder->lock)->code, was_held ? DLOCK_OK : DLOCK_LOST);
+        results_end();
+    }
+}
+
 int main(void)
 {
     watchdog(60);
