@@ -315,7 +315,8 @@ DLOCKI_INLINE dlock_factory *dlock_open(const char *url, const dlock_config *con
 /* Closes and frees a factory. Does nothing for NULL. In this order, it:
  *   1. stops renewals, ends pending calls with CANCELLED, and runs each `done` that is due;
  *   2. waits for calls in other threads to return;
- *   3. tries to release the locks that are still held. Their handles then hold nothing.
+ *   3. tries to release the locks that are still held, but see dlock_release_after. Their handles
+ *      then hold nothing.
  * Takes at most command_timeout_ms, plus the time spent in callbacks. The limit restarts after
  * every 1000 releases that the server confirms, and after the pause for a planned failover.
  * Other threads must not start new calls meanwhile. For use in a callback, see THREADS. */
@@ -380,6 +381,8 @@ DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count);
  * Returns true on success, and you can then reuse the handle. After any error except LOST the
  * handle still holds the lock, but its validity may have been cut to `delay_ms`. If no reply came,
  * the command may still run, so later extends are valid for `delay_ms` at most.
+ * Even after an error, only an explicit release frees the lock before the delay has passed. The end
+ * of a scope, dlock_abandon and dlock_close leave it to expire.
  * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms);
 
@@ -731,6 +734,8 @@ struct dlock_event {
 DLOCK_DEF dlock_factory *dlocki_open(const char *url, const dlock_config *config,
                                      dlock_error *error, size_t lock_size, int version);
 DLOCK_DEF void dlocki_scope_end(dlock_lock *lock);
+/* Must the end of a scope leave the lock to expire, because of a delayed release? */
+DLOCK_DEF bool dlocki_is_delayed(const dlock_lock *lock);
 
 /* Private, for the C++ layer. The first two start a call that has no `done` yet. If there is no
  * event loop and no thread can start, they block. */

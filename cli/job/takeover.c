@@ -88,10 +88,6 @@ static void *hold_on(void *user)
         release(takeover, factory, &lock);
     }
     taken->error = *dlock_why(&lock);
-
-    if (takeover->keep_until > clock_ms()) {
-        dlock_forget(&lock);   /* as in holder_close() */
-    }
     dlock_close(factory);
     return NULL;
 }

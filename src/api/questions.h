@@ -4,6 +4,7 @@
 #include "base/errors.h"
 #include "base/threads.h"
 #include "machine/phases.h"
+#include "machine/rules.h"
 #include "machine/hold.h"
 #include "run/waits.h"
 #include "run/lending.h"
@@ -136,6 +137,21 @@ DLOCK_DEF const dlock_error *dlock_why(const dlock_lock *lock)
     return DLOCKI_HOLDS(view.phase) && view.remaining_ms == 0 ? &expired : &lock->_result;
 }
 
+/* If the record has been reused, either result is harmless: a call on the handle finds it gone. */
+DLOCK_DEF bool dlocki_is_delayed(const dlock_lock *lock)
+{
+    dlocki_visit visit;
+    if (dlocki_visit_begin(lock, &visit) != DLOCKI_NAMES_RECORD) {
+        return false;
+    }
+
+    const dlocki_life *life = visit.gate->life;
+    bool has_delay = dlocki_load_instant(&visit.lock->_delay_ends) != 0;   /* saves the clock */
+    bool keeps = has_delay && dlocki_delay_keeps(visit.lock, life->kernel->now(life->context));
+    dlocki_gate_leave(visit.gate);
+    return keeps;
+}
+
 DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
 {
     int phase;
@@ -147,7 +163,7 @@ DLOCK_DEF void dlocki_scope_end(dlock_lock *lock)
     }
 
     phase = dlocki_peek(lock, false).phase;
-    if (DLOCKI_HOLDS(phase) || phase == DLOCKI_PHASE_LOST) {
+    if ((DLOCKI_HOLDS(phase) && !dlocki_is_delayed(lock)) || phase == DLOCKI_PHASE_LOST) {
         (void)dlock_release(lock);
     }
 

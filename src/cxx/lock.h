@@ -94,7 +94,7 @@ public:
     lock_group &operator=(lock_group &&other) noexcept
     {
         if (this != &other) {
-            (void)release();
+            end_scope();
 
             locks_ = std::move(other.locks_);
             row_ = std::move(other.row_);
@@ -103,23 +103,22 @@ public:
         }
         return *this;
     }
-    ~lock_group() { (void)release(); }
+    ~lock_group() { end_scope(); }
 
     /* True while every lock is held. */
     explicit operator bool() const &noexcept { return is_acquired(); }
     DLOCK_CXX_UNNAMED explicit operator bool() &&noexcept { return is_acquired(); }
     std::error_code error() const noexcept { return detail::code_of(why()); }
 
-    /* The first error of any of the locks. */
+    /* The first error of any of the locks, or else the reason why fail_open has applied. */
     const dlock_error &why() const noexcept
     {
-        static const dlock_error none = {DLOCK_OK, -1, 0, {}};
         for (const lock &each : locks_) {
             if (each.why().code != DLOCK_OK) {
                 return each.why();
             }
         }
-        return none;
+        return why_degraded();
     }
 
     size_t size() const noexcept { return locks_.size(); }
@@ -157,6 +156,32 @@ private:
             all = all && each;
         }
         return all;
+    }
+
+    /* The keys are acquired in their sorted order. The first that was degraded has met the outage,
+     * and later ones may only have skipped the server. */
+    const dlock_error &why_degraded() const noexcept
+    {
+        static const dlock_error none = {DLOCK_OK, -1, 0, {}};
+        const lock *first = nullptr;
+        for (const lock &each : locks_) {
+            const bool has_reason = each.why().text[0] != '\0';
+            if (has_reason && (first == nullptr || std::strcmp(each.key(), first->key()) < 0)) {
+                first = &each;
+            }
+        }
+        return first != nullptr ? first->why() : none;
+    }
+
+    /* Unlike release(), it does not undo a delayed release. */
+    void end_scope() noexcept
+    {
+        for (lock &each : locks_) {
+            if (dlocki_is_delayed(each.get())) {
+                each.held_.release();
+            }
+        }
+        (void)release();
     }
 
     void take_row() noexcept

@@ -33,7 +33,8 @@ struct holding : pinned {
         if (is_plain && detail::load(handle._seal) == 0) {
             return;
         }
-        if (is_plain && handle._result.code == DLOCK_OK && dlock_release(&handle)) {
+        if (is_plain && handle._result.code == DLOCK_OK && !dlocki_is_delayed(&handle) &&
+            dlock_release(&handle)) {
             return;
         }
 

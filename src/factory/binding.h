@@ -78,6 +78,7 @@ static DLOCKI_HOT dlocki_record *dlocki_bind(dlock_factory *factory, dlock_lock 
     DLOCKI_UNPOISON(&lock->_caller, DLOCKI_SPARE_BYTES);
     dlocki_list_append(&records->unsorted, &lock->_in_pool);
     dlocki_handle_clear(lock);
+    dlocki_store_instant(&lock->_delay_ends, 0);
     lock->_reclaim_at = 0;
     lock->_caller = handle;
 

@@ -31,6 +31,73 @@ TEST(a_lock_is_released_at_the_end_of_its_block)
     CHECK(lock.release_after(std::chrono::hours(1)) && s.lease("orders:42") > 3000000);
 }
 
+/* The server stalls until the call has failed, and then applies the delay. */
+inline void delay_arrives_late(scene &s, dlock::lock &lock)
+{
+    CHECK(kill(s.server.pid, SIGSTOP) == 0);
+    CHECK(!lock.release_after(std::chrono::hours(1)) && lock.error() == DLOCK_UNREACHABLE);
+    CHECK(kill(s.server.pid, SIGCONT) == 0);
+    SOON(s.lease(lock.key()) > 3000000);
+}
+
+inline dlock::factory impatient_factory(scene &s)
+{
+    dlock_config config = DLOCK_INIT;
+    config.connect_timeout_ms = config.command_timeout_ms = 400;
+    return dlock::factory(s.server.url, config);
+}
+
+TEST(a_destructor_keeps_a_delay)
+{
+    const dlock::factory locks = impatient_factory(s);
+    for (const std::string key : {"plain", "extended"}) {
+        {
+            dlock::lock lock = locks.acquire(key, patient());
+            SOON(lock.extend());   /* loads the script */
+            delay_arrives_late(s, lock);
+            SOON(key == "plain" || lock.extend());
+        }
+        CHECK(locks.acquire("other", patient()).release());   /* after any release of `key` */
+        CHECK(s.lease(key.c_str()) > 3000000);
+    }
+}
+
+TEST(only_an_explicit_release_of_a_group_ends_a_delay)
+{
+    enum end { DESTROYED, REPLACED, RELEASED };
+    const dlock::factory locks = impatient_factory(s);
+    for (const end how : {DESTROYED, REPLACED, RELEASED}) {
+        {
+            dlock::lock_group group = locks.acquire_all({"a", "b"}, patient());
+            SOON(group[1].extend());
+            delay_arrives_late(s, group[1]);
+            if (how == REPLACED) {
+                group = dlock::lock_group();
+            } else if (how == RELEASED) {
+                (void)group.release();
+            }
+        }
+        SOON(!s.has("a") && s.has("b") == (how != RELEASED));
+        s.remove("b");
+    }
+}
+
+TEST(a_degraded_group_gives_the_reason_of_a_single_lock)
+{
+    const dlock::factory nowhere(std::string(s.server.url) + ".none");
+    const dlock::lock_group group =
+        nowhere.acquire_all({"c", "a", "b"}, dlock::options().fail_open());
+    CHECK(group && !group.error() && mentions(group.why(), ".none"));
+
+    const dlock::factory locks = impatient_factory(s);
+    CHECK(locks.acquire_all({"x", "y"}, patient()).why().text[0] == '\0');
+    CHECK(kill(s.server.pid, SIGSTOP) == 0);
+    const dlock::lock_group silent =
+        locks.acquire_all({"c", "a", "b"}, dlock::options().fail_open());
+    CHECK(kill(s.server.pid, SIGCONT) == 0);
+    CHECK(silent && &silent.why() == &silent[1].why());
+}
+
 TEST(a_job_runs_once)
 {
     const dlock::factory locks = s.open();

@@ -53,6 +53,7 @@
     <elf-symbol name='dlocki_async_then' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='dlocki_async_wait' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='dlocki_draw' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
+    <elf-symbol name='dlocki_is_delayed' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='dlocki_is_inherited' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='dlocki_loss_report' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='dlocki_open' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
@@ -796,6 +797,10 @@
       <parameter type-id='f7a76237'/>
       <return type-id='02b55964'/>
     </function-decl>
+    <function-decl name='dlocki_is_delayed' mangled-name='dlocki_is_delayed' visibility='default' binding='global' elf-symbol-id='dlocki_is_delayed'>
+      <parameter type-id='f7a76237'/>
+      <return type-id='c894953d'/>
+    </function-decl>
     <function-decl name='dlocki_scope_end' mangled-name='dlocki_scope_end' visibility='default' binding='global' elf-symbol-id='dlocki_scope_end'>
       <parameter type-id='50c838d4'/>
       <return type-id='48b5725f'/>
@@ -884,8 +889,8 @@
     <function-decl name='dlock_version' mangled-name='dlock_version' visibility='default' binding='global' elf-symbol-id='dlock_version'>
       <return type-id='95e97e5e'/>
     </function-decl>
-    <class-decl name='dlocki_gate' is-struct='yes' visibility='default' is-declaration-only='yes' id='6df55faf'/>
     <class-decl name='dlock_factory' is-struct='yes' visibility='default' is-declaration-only='yes' id='b8ededb9'/>
+    <class-decl name='dlocki_gate' is-struct='yes' visibility='default' is-declaration-only='yes' id='6df55faf'/>
     <function-decl name='dlock_token_is_cancelled' mangled-name='dlock_token_is_cancelled' visibility='default' binding='global' elf-symbol-id='dlock_token_is_cancelled'>
       <parameter type-id='c393924d'/>
       <return type-id='c894953d'/>

@@ -320,6 +320,9 @@ static bool drill_run(const struct kind *kind, enum tap_outage outage)
     if (is_open && (kind->before_outage == NULL || kind->before_outage(kind->handle))) {
         call_in_outage(kind, outage);
     }
+    if (kind->verb == VERB_RELEASE_AFTER) {   /* a close would leave the next drill to wait */
+        (void)dlock_release(&drill.held);
+    }
 
     drill_close();
     timeout_adjust(is_open);

@@ -57,6 +57,7 @@ TEST(a_delayed_release_that_fails_shortens_the_validity)
     world_fault(&the_world, FAULT_ANSWER_AFTER, EXTEND)->text = SAYS_UNKNOWN;
     assert_no(dlock_release_after(&call->lock, 500), &call->lock, DLOCK_UNREACHABLE);
     assert_in_range(dlock_remaining_ms(&call->lock), 1, 500);
+    assert_yes(dlock_release(&call->lock), &call->lock);
     scene_end();
 }
 

@@ -292,6 +292,7 @@ TEST(a_delayed_release_that_the_proxy_has_lost_limits_later_extends)
     assert_no(dlock_release_after(&call->lock, 2000), &call->lock, DLOCK_UNREACHABLE);
     assert_yes(dlock_extend(&call->lock, LEASE), &call->lock);
     assert_in_range(dlock_remaining_ms(&call->lock), 1, 2000);
+    assert_yes(dlock_release(&call->lock), &call->lock);
     scene_end();
 }
 

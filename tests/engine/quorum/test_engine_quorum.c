@@ -691,6 +691,7 @@ TEST(an_extend_keeps_the_validity_that_the_other_servers_cover)
         assert_yes(dlock_extend(&call->lock, 0), &call->lock);
         assert_true(the_world.now + dlock_remaining_ms(&call->lock) >= ends);
     }
+    assert_yes(dlock_release(&call->lock), &call->lock);
     quorum_end();
 }
 
@@ -703,6 +704,7 @@ TEST(an_extend_fails_if_it_cannot_keep_the_validity)
     assert_no(dlock_extend(&call->lock, 3 * LEASE), &call->lock, DLOCK_UNREACHABLE);
     assert_in_range(dlock_remaining_ms(&call->lock), LEASE / 2, LEASE);
     assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+    assert_yes(dlock_release(&call->lock), &call->lock);
     quorum_end();
 }
 

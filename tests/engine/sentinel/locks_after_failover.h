@@ -122,4 +122,21 @@ TEST(a_lease_that_a_failover_shortened_is_restored)
     }
 }
 
+TEST(a_close_after_a_failover_keeps_a_delay)
+{
+    struct crowd *crowd = begin();
+    struct world *world = crowd->world;
+    dlock_lock *lock = &crowd_take(crowd, 0, "k", &waits)->lock;
+    world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_EXTEND)->times = 100;
+    world_load_scripts(world);
+    assert_no(dlock_release_after(lock, 600000), lock, DLOCK_UNREACHABLE);
+    world->fault_count = 0;
+    announce(world);
+    crowd_run(crowd, 500);
+
+    world_close(world, crowd->factories[0]);
+    world_sleep(world, 2 * LATENCY);
+    assert_in_range(world_lease(world, "k"), 500000, 600000);
+}
+
 #endif /* SENTINEL_LOCKS_AFTER_FAILOVER */
