@@ -2,6 +2,9 @@
  * With DLOCK_SEEDS set, the longest test drops that many locks instead of a million. */
 #include "tests/engine/cluster/cluster.h"
 
+#include <signal.h>
+#include <sys/wait.h>
+
 enum { ROOM = 64, SHORT = 100, EXPIRED = 2 * SHORT, FREED_BYTE = 0xdd };
 enum setup { ONE_SERVER, CLUSTER, QUORUM, SETUPS };
 
@@ -627,6 +630,36 @@ TEST(the_text_says_if_the_same_factory_holds_the_lock)
         assert_false(blames_itself("expired", 0));
         end();
     }
+}
+
+enum { ABORTED = 42 };
+
+static void exit_as_aborted(int number)
+{
+    (void)number;
+    _exit(ABORTED);
+}
+
+/* The list of transitions is worth something only while the tests' builds check it. */
+TEST(an_illegal_transition_fails_an_assertion)
+{
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(factory, &lock, "k", NULL), &lock);
+
+    pid_t child = fork();
+    if (child == 0) {
+        (void)signal(SIGABRT, exit_as_aborted);
+        dlocki_phase_enter(factory, record_of(&lock), DLOCKI_PHASE_DEGRADED);
+        _exit(0);
+    }
+
+    int status = 0;
+    assert_int_equal(waitpid(child, &status, 0), child);
+    assert_true(WIFEXITED(status));
+    assert_int_equal(WEXITSTATUS(status), ABORTED);
+    world_close_clean(world, factory);
 }
 
 int main(void)
