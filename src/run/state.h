@@ -44,7 +44,6 @@ typedef struct dlocki_waits {
     dlocki_condition answered;  /* a `done` is due: wakes the result thread        */
     dlocki_plan lead;           /* of the leader                                   */
     dlocki_plan renewal;        /* of the renewer                                  */
-    int64_t looked_at;          /* when poll() last returned                       */
     int timer_fd;               /* this and the members below serve dlock_fd       */
     int64_t timer_at;
     dlocki_waker due;           /* readable while dlock_process has work left      */

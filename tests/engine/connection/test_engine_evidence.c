@@ -260,6 +260,21 @@ TEST(a_short_stall_lets_no_waiter_join_the_holder)
     assert_short_stall_is_no_outage(quorum_holder_begin);
 }
 
+TEST(a_short_stall_lets_no_batch_join_the_holder_that_its_probe_has_seen)
+{
+    static const char *const keys[] = {"a", "k"};
+    dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
+    holder_begin();
+    struct fault *stall = world_fault(&the_world, FAULT_STOP, ASK);
+    stall->skip = 2;
+    stall->delay_ms = 900;
+
+    const dlock_options options = {.wait_ms = 600, .fail_open = true};
+    assert_false(dlock_acquire_all(the_crowd.factories[0], locks, keys, 2, &options));
+    assert_int_equal(dlock_why(&locks[1])->code, DLOCK_TIMEOUT);
+    outage_end();
+}
+
 TEST(a_waiter_continues_after_a_check_has_failed)
 {
     for (int way = 0; way < 4; way++) {
