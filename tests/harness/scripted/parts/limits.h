@@ -34,7 +34,7 @@ enum {
     WORLD_EVENTS = 16,
     WORLD_LOG = 2048,
     WORLD_ADDRESSES = 8 + WORLD_SERVERS,
-    WORLD_SPINS = 60000, /* waits without any time passing: a full buffer, bytewise    */
+    WORLD_SPINS = 3 * DLOCKI_OUT_MAX, /* waits in one instant: three full buffers, bytewise */
     TICKET_LENGTH = 64,
     ANY_COMMAND = -1,
     A_MESSAGE = -2 /* no command, but what a PUBLISH sends to one inbox          */
