@@ -40,11 +40,12 @@ SSL *link_tls_session(const char *host)
     }
     dlocki_tls *shared = tls_factory->tls;
     const char *name = tls_factory->url.tls[DLOCKI_TLS_SERVER_NAME];
+    const char *says = NULL;
     pthread_mutex_lock(&tls_mutex);
     dlocki_tls_refresh(shared);
     SSL *tls = SSL_new(shared->context);
     bool good = tls != NULL && dlocki_identity_use(&shared->identity, tls) &&
-                dlocki_tls_expect(tls, name[0] != '\0' ? name : host);
+                dlocki_tls_expect(tls, name[0] != '\0' ? name : host, &says);
     pthread_mutex_unlock(&tls_mutex);
     if (!good) {
         SSL_free(tls);
