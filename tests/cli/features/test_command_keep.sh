@@ -171,5 +171,12 @@ outage long-outage --lease 3 --grace 0 --keep 300
 ends
 check "$key: dlock ends with the lease, and the job has succeeded" is "$status" 0
 
+# The delay ends while the server is stopped, and with it the validity.
+redis config set min-replicas-to-write 0 >/dev/null
+run 60 "$dlock" --lease 60 --keep 1.5 stalled kill -s STOP "$server_pid"
+kill -s CONT "$server_pid"
+check 'stalled: the job has succeeded, and has lost no lock' \
+    eval 'is "$status" 0 && not says "lost stalled"'
+
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
