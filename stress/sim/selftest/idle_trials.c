@@ -20,7 +20,7 @@
 
 enum { LONG_MS = 30000 };
 
-/* ------------------------------------------------------------------------------------ situations */
+/* ----------------------------------------------------------------------------------- situations */
 
 static void lease_set(struct world *world, int server, const char *owner, int lease_ms)
 {
@@ -110,7 +110,7 @@ static bool sleeps_for(struct world *world, int span_ms)
     return world->broken;
 }
 
-/* ------------------------------------------------------------------------------------ one server */
+/* ----------------------------------------------------------------------------------- one server */
 
 static bool misses_a_delayed_release(struct world *world, bool excuse)
 {
@@ -267,7 +267,7 @@ const struct trial idle_trials[] = {
     {NULL, NULL},
 };
 
-/* ---------------------------------------------------------------------------------- five servers */
+/* --------------------------------------------------------------------------------- five servers */
 
 static bool misses_free_servers(struct world *world, bool excuse)
 {
