@@ -144,6 +144,20 @@ static int texts_sent(int kind)
 }
 
 /* Also if an earlier connection carried the text: the server may have restarted since. */
+TEST(a_new_connection_gets_the_release_script_again)
+{
+    assert_true(dlock_release_start(&scene_holder(&once)->lock, NULL, NULL));
+    crowd_take(&the_crowd, 0, "a", &once);
+    assert_int_equal(texts_sent(RELEASE), 1);
+    server_restarts(&the_world);
+    run(SETTLE);
+
+    int before = seen_count(RELEASE);
+    scene_end();
+    assert_int_equal(seen_count(RELEASE), before + 1);
+    assert_int_equal(texts_sent(RELEASE), 2);
+}
+
 TEST(close_sends_the_release_script_once_and_needs_no_second_try)
 {
     struct call *call = scene_holder(&once);

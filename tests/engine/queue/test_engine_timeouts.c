@@ -50,8 +50,7 @@ TEST(a_distant_server_that_answers_lets_no_waiter_fail_open)
 TEST(a_poll_that_is_not_yet_due_back_is_no_silence)
 {
     line_begin(DISTANT);
-    const dlock_options options = {
-        .wait_ms = WAIT + 2 * DISTANT - FAR, .retry_delay_ms = WAIT, .fail_open = true};
+    const dlock_options options = {.wait_ms = WAIT + 2 * DISTANT - FAR, .retry_delay_ms = WAIT};
 
     struct call *call = ask_for(0, &options);
     assert_fails(LONG_WAIT, call, DLOCK_TIMEOUT);
@@ -80,11 +79,11 @@ TEST(a_silent_server_is_reported_at_any_distance)
 }
 
 /* A waiter that only rests would not have noticed that stall. */
-TEST(a_stall_during_a_step_out_lets_no_waiter_fail_open)
+TEST(a_stall_during_a_step_out_is_no_silence)
 {
     quiet_line_begin(DISTANT);
     world_fault(&the_world, FAULT_STOP, STEP_OUT)->delay_ms = 3 * DISTANT;
-    struct call *call = ask_for(0, &(dlock_options){.wait_ms = LONG_WAIT, .fail_open = true});
+    struct call *call = ask_for(0, &(dlock_options){.wait_ms = LONG_WAIT});
 
     assert_fails(LONG_WAIT + 1, call, DLOCK_TIMEOUT);
     run(BOUND);
@@ -180,7 +179,7 @@ TEST(a_late_timer_does_not_turn_a_last_poll_into_silence)
     line_begin(TRIP);
     world_fault(&the_world, FAULT_DEAF, ASK)->skip = 1;
     const dlock_options options = {
-        .wait_ms = QUIET + STALL, .retry_delay_ms = QUIET, .no_queue = true, .fail_open = true};
+        .wait_ms = QUIET + STALL, .retry_delay_ms = QUIET, .no_queue = true};
 
     struct call *call = ask_for(0, &options);
     run(QUIET + STALL / 2);

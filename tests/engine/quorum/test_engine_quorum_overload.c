@@ -294,8 +294,7 @@ TEST(far_servers_that_reply_to_a_step_out_do_not_count_as_silent)
 
     for (int delay_ms = 1400; delay_ms < 2400; delay_ms += 100) {
         the_world.log_count = 0;
-        struct call *call =
-            ask_for(0, WITH(.wait_ms = LONG_WAIT, .retry_delay_ms = delay_ms, .fail_open = true));
+        struct call *call = ask_for(0, WITH(.wait_ms = LONG_WAIT, .retry_delay_ms = delay_ms));
         assert_fails(LONG_WAIT + 1, call, DLOCK_TIMEOUT);
     }
     quorum_end();
@@ -309,8 +308,7 @@ TEST(far_servers_that_keep_sending_hints_do_not_count_as_silent)
         ghost_hold(on(i), "k", LONG_WAIT + 2 * VERY_FAR);
     }
 
-    struct call *call =
-        ask_for(0, WITH(.wait_ms = LONG_WAIT, .retry_delay_ms = LONG_WAIT / 2, .fail_open = true));
+    struct call *call = ask_for(0, WITH(.wait_ms = LONG_WAIT, .retry_delay_ms = LONG_WAIT / 2));
     while (call->told == 0) {
         run(VERY_FAR / 2);
         ask_for(1, WITH(.wait_ms = 2 * VERY_FAR));
@@ -350,10 +348,10 @@ TEST(a_short_stall_during_a_quorums_step_out_costs_no_connection)
     for (int turn = 0; turn < 4; turn++) {
         uint64_t connects = stats_of(the_crowd.factories[0]).connects;
         struct fault *stall = world_fault(&the_world, FAULT_STOP, STEP_OUT);
-        stall->delay_ms = 3 * VERY_FAR;
-        struct call *call = ask_for(0, WITH(.wait_ms = LONG_WAIT));
+        stall->delay_ms = 6 * VERY_FAR;
+        struct call *call = ask_for(0, WITH(.wait_ms = LONG_WAIT, .label = "sale"));
         assert_fails(LONG_WAIT + 1, call, DLOCK_TIMEOUT);
-        run(5 * VERY_FAR);
+        run(10 * VERY_FAR);
         assert_int_equal(stats_of(the_crowd.factories[0]).connects, connects);
     }
     quorum_end();
