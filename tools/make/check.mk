@@ -4,8 +4,8 @@
 # - The random suites get 2,000 seeds, in the debug build. One test drops 2,000 handles instead of a
 #   million. Each variant of the header's macros gets one compiler.
 # - `lint` leaves gcc's optimizer to the release programs where it can.
-# - The simulator runs 350 plain lives, 120 with TLS, 100 with one address, 40 with a hot key, 200
-#   for each size of a quorum, and 250 of each other kind.
+# - The simulator runs 400 plain lives, 120 with TLS, 100 with one address, 40 with a hot key, and
+#   300 of each other kind.
 # - `test-programs` runs 60 programs per sanitizer, and `test-cxx` two of its six variants.
 # - `test-releases` builds the first release, and the newest before the current version.
 # - Each fuzzer tries at most 2,000 inputs, with a fixed seed.
@@ -42,8 +42,7 @@ CHECK_FUZZ_FLAGS := -seed=1 -runs=2000 -use_cmp=0 -reload=0
 LATELY := $(if $(filter check,$(MAKECMDGOALS)),$(shell git rev-parse -q --verify \
     HEAD~30 2>/dev/null))
 CHECK_MUTANTS := --quick $(LATELY:%=--since=%) $(MUTANTS_FLAGS)
-SIM_QUORUMS := --quorum=5 --quorum=3
-SIM_KINDS := --cluster --shared --sentinels --names
+SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels --names
 
 # The queue ends with the engine's suites, and a processor would idle beside a slow one.
 SLOW_ENGINE := $(LONG_ENGINE) $(addprefix test_engine_,tls told random renew)
@@ -59,13 +58,12 @@ CHECK_COMPUTING := \
     --computing 'lint MAKEFLAGS=' 'lint: $(CHECK_LINT)' \
     --computing mutants 'quick: tools/mutants.sh $(CHECK_MUTANTS)' \
     --computing sim \
-    $(foreach kind,$(SIM_QUORUMS),'$(kind:--%=%): build/release/sim --seeds 200 $(kind)') \
-    $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 250 $(kind)') \
+    $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
     'tls: build/release/sim --seeds 100 --tls' \
     'stalls: build/release/sim --seeds 20 --tls --plain --faults stall' \
     'one-address: build/release/sim --seeds 100 --one-address' \
     'hot: build/release/sim --seeds 40 --hot' \
-    'plain: build/release/sim --seeds 350 --plain' \
+    'plain: build/release/sim --seeds 400 --plain' \
     --computing '$(CHECK_REST)' tests/building/manual/commands.sh $(CHECK_REST_COMPUTING) \
     --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \
     --computing bench 'quick: $(BENCH_QUICK)' \
