@@ -56,6 +56,8 @@ void release_note_call(struct hand *hand)
         struct release_part *part = &release->parts[i];
         (void)snprintf(part->owner, sizeof part->owner, "%s", lock_owner_on(hand, i));
         part->rival_age_us = NEVER;
+        part->is_missing = world->quorum.need > 0 &&
+                           kept_until(world, &world->servers[i], hand->key, part->owner) == 0;
     }
     closed_sockets_note(world, hand->client);
 }
@@ -88,7 +90,8 @@ static void try_note(struct server *server, const struct hand *hand, struct rele
                      bool is_held)
 {
     bool is_delayed = hand->client->world->now < hand->release.delayed_until;
-    if (share_is_overdue(server, hand, is_held) || (is_held && server->number == OLD_MASTER)) {
+    bool is_stray = part->is_missing || server->number == OLD_MASTER;
+    if (share_is_overdue(server, hand, is_held) || (is_held && is_stray)) {
         part->is_unclear = true;
     } else if (is_held) {
         part->has_lasted = true;

@@ -36,15 +36,23 @@ static bool needs_reply(const struct hand *hand)
 
 /* -------------------------------------------------------------------------------------- results */
 
+/* Can the first refusal have reached the client? On a quorum, a majority must refuse. */
+static bool is_answered(const struct world *world, const struct hand *hand)
+{
+    int64_t sent_by = world->now - longest_trip_us(world);
+    if (world->quorum.need > 0) {
+        return hand->outvoted_at <= sent_by;
+    }
+    return hand->refusals > 1 || (hand->refusals == 1 && hand->refused_at <= sent_by);
+}
+
 /* A first attempt that outlasts wait_ms is UNREACHABLE, and so is a real silence. */
 static bool has_met_silence(const struct world *world, const struct hand *hand)
 {
     int64_t wait_us = hand->options.wait_ms * MS;
     int64_t set_up_us = SET_UP_TRIPS * longest_trip_us(world) + AWAITS_US;
-    bool is_unanswered =
-        hand->refusals == 0 ||
-        (hand->refusals == 1 && world->now < hand->refused_at + longest_trip_us(world));
-    if (is_unanswered && (hand->began_at < set_up_us || stalled_us(world) > wait_us / 4)) {
+    bool is_delayed = hand->began_at < set_up_us || stalled_us(world) > wait_us / 4;
+    if (is_delayed && !is_answered(world, hand)) {
         return true;
     }
     return needs_reply(hand) && stalled_us(world) >= SILENT_US;

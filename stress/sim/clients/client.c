@@ -284,6 +284,8 @@ void hand_prepare(struct hand *hand, enum asks asks)
         hand->options.holders == DLOCK_SHARED ? UNLIMITED : (int)most(1, hand->options.holders);
     client->hurries = client->hurries || hand->options.expiry_ms < QUICK_MS;
     hand->refusals = 0;
+    hand->refusers = 0;
+    hand->outvoted_at = NEVER;
     hand->denied_until = 0;
     hand->replica_until = 0;
     hand->asked_at = world->now;

@@ -536,15 +536,17 @@ static void strike(struct world *world, int fault)
     }
 }
 
-/* Broken connections end. Delayed bytes stay delayed, and hinder their client until they arrive. */
+/* Broken connections end. Delayed bytes stay delayed, and hinder their client until they arrive.
+ * A hang-up after a refused login is no such fault: its replies must still arrive. */
 static void heal_sockets(struct world *world)
 {
     for (int i = 0; i < world->socket_count; i++) {
         struct socket *socket = &world->sockets[i];
         socket->up.breaks_after = -1;
         socket->down.breaks_after = -1;
-        if (socket->up.dead || socket->down.dead || socket->ends_at < NEVER ||
-            socket->model.machine == MODEL_STRANGER) {
+        bool is_broken = socket->up.dead || socket->down.dead || socket->ends_at < NEVER ||
+                         socket->model.machine == MODEL_STRANGER;
+        if (is_broken && socket->login != LOGIN_REFUSED) {
             socket->ends_at = least(socket->ends_at, world->now);
             socket->leaves_at = least(socket->leaves_at, world->now);
         }

@@ -166,6 +166,19 @@ static bool reports_a_broken_majority(struct world *world, bool excuse)
     return reports_a_lost_majority(world, false);
 }
 
+/* A stalled server runs an old ask and its undo after the call. */
+static bool reports_a_late_majority(struct world *world, bool excuse)
+{
+    struct hand *hand = release_call(world);
+    hand->release.safe_until = world->now + 1;
+    for (int i = 1; i < world->quorum.need; i++) {
+        hand->release.parts[i].has_lasted = true;
+    }
+    hand->release.parts[0].is_missing = excuse;
+    release_run(world, true);
+    return ends_with(hand, DLOCK_LOST);
+}
+
 static bool releases_a_minority(struct world *world, bool excuse)
 {
     struct hand *hand = release_call(world);
@@ -220,6 +233,7 @@ const struct trial result_trials[] = {
 const struct trial quorum_result_trials[] = {
     {reports_a_lost_majority, "the stored majority that it reports as lost was no longer valid"},
     {reports_a_broken_majority, "a break has hit the stored majority that it reports as lost"},
+    {reports_a_late_majority, "a part of the majority that it reports as lost came after the call"},
     {releases_a_minority, "the release that returns true has found a majority"},
     {repeats_after_a_rival, "the release that ignores a rival on a quorum is a second call"},
     {calls_again_on_one_server, "the second call that ignores a rival is on a quorum"},

@@ -284,5 +284,9 @@ void judge_quorum_command(struct world *world, struct server *server, const stru
     if (hand != NULL && scene->after.count > 0 &&
         holder_find(&scene->after, order->owner) == NULL) {
         hand->refusals++;
+        hand->refusers |= 1u << server->number;
+        if (__builtin_popcount(hand->refusers) >= world->quorum.need) {
+            hand->outvoted_at = least(hand->outvoted_at, world->now);
+        }
     }
 }
