@@ -8,7 +8,7 @@
 #include "tls/base.h"
 #include "tls/context.h"
 
-/* Does this error of OpenSSL stand for an alert that the server has sent? */
+/* Does this error of OpenSSL report an alert that the server has sent? */
 static bool dlocki_is_alert(int reason)
 {
     return reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UCHAR_MAX;

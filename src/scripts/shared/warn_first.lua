@@ -5,7 +5,7 @@
 --   caller     the owner that is asking, if any; it learns the lease from its reply
 -- A waiter checks by itself after DLOCKI_LOOK_MS, or after the lease that it wants. It
 -- gets no hint if that is at most DLOCKI_LATE_MS too late.
--- A hint only saves time, so this never fails, and leaves no entry in ACL LOG.
+-- A hint only saves time, so this never fails. From Redis 7 on, ACL LOG gets no entry.
 local function warn_first(due, is_shared, caller)
   if not due or due == NO_EXPIRY or due + DLOCKI_LATE_MS >= DLOCKI_LOOK_MS then return end
   local may_call = include 'shared/may_call'

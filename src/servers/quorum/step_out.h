@@ -156,7 +156,7 @@ static void dlocki_quorum_step_out(dlock_factory *factory, dlocki_quorum *quorum
     }
 }
 
-/* Have so many parts stepped out that the others cannot be a majority? */
+/* Are the parts that have not stepped out too few for a majority? */
 static bool dlocki_quorum_has_left(const dlock_factory *factory, const dlocki_quorum *quorum,
                                    const dlocki_tally *tally)
 {
