@@ -178,10 +178,10 @@ static bool dlocki_cli_split(dlocki_url *url, dlocki_part rest, dlocki_part valu
     }
 
     url->follows_password = false;
-    if (values[DLOCKI_FLAG_TIMEOUT].from != NULL) {
-        (void)dlocki_url_ignore(url, dlocki_part_of("-t"));
-    }
-    return true;
+    const dlocki_part timeout = values[DLOCKI_FLAG_TIMEOUT];
+    const dlocki_part name = dlocki_part_of("-t");
+    return timeout.from == NULL ||
+           (dlocki_appended_check(url, name, timeout, error) && dlocki_url_ignore(url, name));
 }
 
 /* Parses -h and -p. An IPv6 address has no brackets here. */

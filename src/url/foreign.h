@@ -136,7 +136,7 @@ static bool dlocki_dotnet_option(dlocki_url *url, dlocki_part name, dlocki_part 
     if (known.from != NULL) {
         return dlocki_url_option(url, known, value, error);
     }
-    return dlocki_value_check(value, error) && dlocki_url_ignore(url, name);
+    return dlocki_appended_check(url, name, value, error) && dlocki_url_ignore(url, name);
 }
 
 /* The value of an option; `from` is NULL if it is not given. */

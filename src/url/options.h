@@ -200,13 +200,121 @@ static bool dlocki_value_check(dlocki_part value, dlock_error *error)
     return true;
 }
 
+/* --- text that a script has appended to a URL, as if the URL had no options */
+
+#define DLOCKI_SEPARATORS "?&,;"
+
+static bool dlocki_is_followed(const dlocki_url *url, dlocki_part name)
+{
+    int meaning = dlocki_option_find(url, name)->meaning;
+    bool has_effect = meaning != DLOCKI_OPTION_IGNORED && meaning != DLOCKI_OPTION_UNKNOWN &&
+                      meaning != DLOCKI_OPTION_TLS_UNKNOWN &&
+                      meaning != DLOCKI_OPTION_FOREIGN_PREFIX;
+    bool is_of_dotnet = dlocki_among("default_database", name) ||
+                        (url->is_literal && dlocki_among("service_name ssl_host name", name));
+    return has_effect || is_of_dotnet || dlocki_setting_find(name) != NULL;
+}
+
+/* Finds the "db" of "lazy?db=3", where the first option has no value. Empty: there is none. */
+static dlocki_part dlocki_option_in_name(const dlocki_url *url, dlocki_part name)
+{
+    dlocki_part last = {name.to, name.to};
+    while (last.from > name.from && strchr(DLOCKI_SEPARATORS, last.from[-1]) == NULL) {
+        last.from--;
+    }
+
+    bool is_hidden = last.from > name.from && dlocki_is_followed(url, dlocki_unpadded(last));
+    return is_hidden ? dlocki_unpadded(last) : dlocki_part_of("");
+}
+
+/* Finds the "db" of "5?db=3". Only "?ssl" and its synonyms need no '='. Empty: there is none. */
+static dlocki_part dlocki_option_in_value(const dlocki_url *url, dlocki_part value)
+{
+    for (const char *c = value.from; c < value.to; c++) {
+        if (strchr(DLOCKI_SEPARATORS " \t", *c) == NULL) {
+            continue;
+        }
+
+        dlocki_part rest = {c + 1, value.to};
+        const dlocki_part name = {rest.from, dlocki_skip(rest, "_-")};
+        rest.from = name.to;
+        bool has_value = dlocki_begins(dlocki_unpadded(rest), "=");
+        bool is_switch =
+            *c == '?' && dlocki_option_find(url, name)->meaning == DLOCKI_OPTION_TLS_SWITCH;
+        if (is_switch || (has_value && dlocki_is_followed(url, name))) {
+            return name;
+        }
+    }
+    return dlocki_part_of("");
+}
+
+/* Does a path begin with a number, as in "5/1", "5/1/cache" and "5/1?pool=2"? */
+static bool dlocki_has_database(dlocki_part text)
+{
+    dlocki_part path = {dlocki_find(text, '/', false), text.to};
+    while (dlocki_begins(path, "/")) {
+        path.from++;
+    }
+
+    dlocki_part segment = {path.from, path.from};
+    while (segment.to < path.to && strchr(DLOCKI_SEPARATORS "/", *segment.to) == NULL) {
+        segment.to++;
+    }
+
+    int64_t number;
+    return dlocki_number(segment, INT32_MAX, &number);
+}
+
+/* Is the value a name that the user has chosen? That may well be "worker/1". */
+static bool dlocki_is_free_name(dlocki_part name, dlocki_part value)
+{
+    static const char naming[] =
+        "*name prefix application alias identity lib channel tie_breaker persistent_id";
+    return dlocki_among(naming, name) && !dlocki_among("true false", dlocki_part_next(&value, '/'));
+}
+
+/* For an option that takes any value: an option or a database in it would be dropped silently. */
+static bool dlocki_appended_check(const dlocki_url *url, dlocki_part name, dlocki_part value,
+                                  dlock_error *error)
+{
+    static const char has_option[] = "The URL has an option inside another. Put & before it, or a "
+                                     "comma in a connection string.";
+    static const char has_database[] =
+        "The URL has a database at the end of an option. Put it before the '?', or write &db= and "
+        "its number. A connection string has defaultDatabase for it.";
+
+    dlocki_part hidden = dlocki_option_in_name(url, name);
+    if (hidden.from == hidden.to) {
+        hidden = dlocki_option_in_value(url, value);
+    }
+    if (hidden.from < hidden.to) {
+        return dlocki_url_refuse(url, hidden, true, has_option, error);
+    }
+
+    bool hides_database = dlocki_has_database(name) ||
+                          (dlocki_has_database(value) && !dlocki_is_free_name(name, value));
+    return !hides_database || dlocki_url_refuse(url, name, true, has_database, error);
+}
+
+/* Other values are checked: here, by the server, or when their file is opened. The server's name is
+ * not if tls_insecure is set. */
+static bool dlocki_takes_any_value(int meaning)
+{
+    return meaning == DLOCKI_OPTION_IGNORED || meaning == DLOCKI_OPTION_CLIENT_NAME ||
+           meaning == DLOCKI_OPTION_PREFIX || meaning == DLOCKI_TLS_SERVER_NAME;
+}
+
+/* --- the query */
+
 static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part value,
                               dlock_error *error)
 {
     const struct dlocki_option *option = dlocki_option_find(url, name);
+    bool is_checked = !dlocki_takes_any_value(option->meaning);
     bool is_valid = dlocki_stray_mapping_check(url, name, error) &&
                     dlocki_value_check(value, error) &&
-                    dlocki_option_apply(url, option, name, value, error);
+                    dlocki_option_apply(url, option, name, value, error) &&
+                    (is_checked || dlocki_appended_check(url, name, value, error));
     if (option->meaning != DLOCKI_OPTION_IGNORED && name.from != name.to) {
         url->follows_password = option->meaning == DLOCKI_OPTION_PASSWORD ||
                                 option->meaning == DLOCKI_OPTION_SENTINEL_PASSWORD;

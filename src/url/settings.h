@@ -97,7 +97,43 @@ static bool dlocki_url_prefix(dlocki_url *url, dlocki_part value, dlock_error *e
                       DLOCK_KEY_MAX - 1);
 }
 
-/* A quorum has one set of settings: the largest of each number, and the first name. */
+/* Finds an ignored option that looks like a time limit for connecting or for a reply. It prefers
+ * the kind that is asked for. Empty: there is none that a text may quote. */
+static dlocki_part dlocki_ignored_timeout(const dlocki_url *url, bool is_for_connect)
+{
+    dlocki_part found = dlocki_part_of("");
+    dlocki_part rest = dlocki_part_of(url->ignored);
+    while (rest.from < rest.to) {
+        const dlocki_part name = dlocki_unpadded(dlocki_part_next(&rest, ','));
+        bool is_flag = dlocki_length(name) == 2 && dlocki_begins(name, "-t");
+        bool is_timeout = dlocki_among("*timeout", name) && !dlocki_among("*retr idle pool", name);
+        if (!(is_flag || is_timeout) || !dlocki_name_is_plain(url, name)) {
+            continue;
+        }
+
+        if (dlocki_among("*conn dial", name) == is_for_connect) {
+            return name;
+        }
+        found = name;
+    }
+    return found;
+}
+
+/* Completes the text of a timeout. Other clients' timeouts are ignored because their units differ,
+ * so the user may believe that the limit is much longer. */
+static void dlocki_ignored_timeout_explain(const dlocki_url *url, bool is_for_connect,
+                                           dlock_error *why)
+{
+    const dlocki_part name = dlocki_ignored_timeout(url, is_for_connect);
+    if (name.from < name.to) {
+        dlocki_append(why, "%sThe URL's %.*s is ignored: only a number in %s_timeout_ms counts.",
+                      why->text[0] != 0 ? " " : "", (int)dlocki_length(name), name.from,
+                      is_for_connect ? "connect" : "command");
+    }
+}
+
+/* A quorum has one set of settings: the largest of each number, the first name, and the first
+ * ignored timeout. */
 static void dlocki_settings_join(dlocki_url *common, dlocki_url *url)
 {
     const struct dlocki_setting *setting;
@@ -111,5 +147,8 @@ static void dlocki_settings_join(dlocki_url *common, dlocki_url *url)
 
     if (common->client_name[0] == 0) {
         memcpy(common->client_name, url->client_name, sizeof url->client_name);
+    }
+    if (dlocki_length(dlocki_ignored_timeout(common, false)) == 0) {
+        memcpy(common->ignored, url->ignored, sizeof url->ignored);
     }
 }

@@ -623,7 +623,7 @@ static const bad bads[] = {
     {"redis://host?client_name=x;prefix=a:", "prefix= inside"},
     {"redis://host?prefix=a:?prefix=b:", "prefix= inside"},
     {"host:6379,abortConnect=false?prefix=a:", "prefix= inside"},
-    {"host:6379,resolveDns=true?prefix=a:", "prefix= inside"},
+    {"host:6379,resolveDns=true?prefix=a:", "The option is \"prefix\""},
     {"redis://host?timeout=1&amp;db=1", "'?'"},
     {"redis://host?password=a&b", "%26"},
     {"redis://host?password=a+b", "%2B"},

@@ -198,6 +198,77 @@ TEST(a_refusal_advises_and_quotes_no_password)
     }
 }
 
+/* What a script has appended to a URL, and what the refusal says. */
+static const char *const appended[][2] = {
+    {"redis://h/0?socket_timeout=5?replicas=1", "Put & before it"},
+    {"redis://h/0?socket_timeout=5?replicas=1", "\"replicas\""},
+    {"h?socket_timeout=5?db=3", "\"db\""},
+    {"h?socket_timeout=5?ssl=true", "\"ssl\""},
+    {"h?socket_timeout=5?ssl", "\"ssl\""},
+    {"h?socket_timeout=5;defaultDatabase=3", "\"defaultDatabase\""},
+    {"h?socket_timeout=5?pool=2,command_timeout_ms=9", "\"command_timeout_ms\""},
+    {"h?socket_timeout=5?password=S3CRET", "\"password\""},
+    {"h?command_timeout_ms=500?replicas=1", "\"replicas\""},
+    {"h?client_name=a?replicas=1", "\"replicas\""},
+    {"h?prefix=app:?replicas=1", "\"replicas\""},
+    {"rediss://h?sni=n?replicas=1", "\"replicas\""},
+    {"h?lazy?db=3", "\"db\""},
+    {"h?pool=1&amp;command_timeout_ms=9", "\"command_timeout_ms\""},
+    {"h?password=a&maxCRET=b?db=3", "inside another"},
+    {"redis://a redis://b?timeout=5?replicas=1", "URL 2 of 2"},
+    {"sentinel://a;sentinel://b?timeout=5?master_name=m", "\"master_name\""},
+    {"h,abortConnect=false;defaultDatabase=3", "a comma in a connection string"},
+    {"h,abortConnect=false; ssl = true", "\"ssl\""},
+    {"h,resolveDns=true&serviceName=m", "\"serviceName\""},
+    {"redis-cli -h h -t 5?replicas=1", "\"replicas\""},
+
+    {"h?socket_timeout=5/1", "write &db="},
+    {"h?socket_timeout=5//1/", "\"socket_timeout\""},
+    {"h?socket_timeout=5/1/cache", "a database"},
+    {"h?socket_timeout=5/1?pool=2", "a database"},
+    {"h?disable_identity=true/1", "a database"},
+    {"h?lazy/1", "a database"},
+    {"h,resolveDns=true/1", "defaultDatabase"},
+};
+
+TEST(text_that_is_appended_to_an_option_is_refused)
+{
+    for (size_t i = 0; i < COUNT(appended); i++) {
+        dlock_error error;
+        if (dlock_open(appended[i][0], NULL, &error) != NULL) {
+            fail_msg("accepted: %s", appended[i][0]);
+        }
+        if (strstr(error.text, appended[i][1]) == NULL || strstr(error.text, "CRET") != NULL) {
+            fail_msg("%s: %s", appended[i][0], error.text);
+        }
+    }
+}
+
+TEST(a_value_that_hides_nothing_may_have_separators)
+{
+    static const char *const urls[] = {
+        "h?retry_on_error=ConnectionError,SSLError",
+        "h?socket_timeout=5?pool_size=2;colour=red",
+        "rediss://h?socket_timeout=5?ssl_min_version=3",
+        "h?client_name=worker/1&lib_name=billing/2&prefix=app/3",
+        "h?client_name=web,tls;name=x&prefix=app:db=3:",
+        "h?prefix=a%3Freplicas=1",
+        "h?pool_file=/run/1/x&timeout=1/2s",
+        "h?password=a?db=3;ssl=true/1",
+        "redis://:a;db=3&ssl=true/1@h",
+        "rediss://h?certfile=/cn=a,user=b/1",
+        "h,password=a?db=3&ssl=true;user=b/1,channelPrefix=app/1,Application Name=x",
+        "redis-cli -h h -a 'a?db=3/1'",
+    };
+    for (size_t i = 0; i < COUNT(urls); i++) {
+        dlock_error error;
+        if (!parse(urls[i], &error)) {
+            fail_msg("%s: %s", urls[i], error.text);
+        }
+        assert_int_equal(parsed.database, 0);
+    }
+}
+
 TEST(options_without_effect_are_noted)
 {
     static const char *const forms[][2] = {
@@ -213,6 +284,22 @@ TEST(options_without_effect_are_noted)
         dlock_factory *factory = open_factory(forms[i][0], NULL);
         assert_string_equal(factory->url.ignored, forms[i][1]);
         dlock_close(factory);
+    }
+}
+
+TEST(an_ignored_timeout_is_found_in_each_form)
+{
+    static const char *const forms[][2] = {
+        {"h,abortConnect=False,syncTimeout=9", "URL's syncTimeout is"},
+        {"redis-cli -h h --raw -t 5", "URL's -t is"},
+        {"redis://a?pool=1 redis://b?timeout=5 redis://c", "URL's timeout is"},
+    };
+    for (size_t i = 0; i < COUNT(forms); i++) {
+        dlock_factory *factory = open_factory(forms[i][0], NULL);
+        dlock_error why = DLOCK_INIT;
+        dlocki_ignored_timeout_explain(&factory->url, false, &why);
+        dlock_close(factory);
+        assert_non_null(strstr(why.text, forms[i][1]));
     }
 }
 

@@ -5,6 +5,7 @@
 #include "tests/engine/connection/error_replies.h"
 #include "tests/engine/connection/dialects.h"
 #include "tests/engine/connection/outages.h"
+#include "tests/engine/connection/ignored_timeouts.h"
 
 int main(void)
 {
