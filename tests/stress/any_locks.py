@@ -556,6 +556,39 @@ class GrantsAfterTwoHolds(Plain):
         return super().release()
 
 
+class TakesDisconnectForDeath(Plain):
+    """A holder subscribes to a channel, and a waiter takes over if that has no subscriber. The
+    holder reconnects at once, which hides the bug from a waiter that comes a moment later."""
+
+    def subscribe(self):
+        connection = connect()
+        call(connection, "SUBSCRIBE", self.owner)
+        return connection
+
+    def stay_subscribed(self, connection):
+        while self.held():
+            try:
+                with connection or self.subscribe() as listening:
+                    listening.recv(1)
+            except OSError:
+                time.sleep(0.05)
+            connection = None
+
+    def store(self):
+        script = ("local r, k = redis.call, KEYS[1] local old = r('GET', k) "
+                  "if old and r('PUBSUB', 'NUMSUB', old)[2] > 0 then return 0 end "
+                  "return r('SET', k, ARGV[1], 'PX', ARGV[2])")
+        return redis("EVAL", script, 1, self.key, self.owner, self.lease_ms)
+
+    def take(self):
+        connection = self.subscribe()
+        if not super().take():
+            connection.close()
+            return False
+        threading.Thread(target=self.stay_subscribed, args=[connection], daemon=True).start()
+        return True
+
+
 class StaysBusy(Plain):
     """Its table of local holders keeps a key after the release."""
 

@@ -51,19 +51,19 @@ check 'each way to lose a lease takes effect, and is counted separately' \
 check 'a lock without a fence skips the test of fences' is "$(with skipped)" lose-fence
 
 collect flock
-check 'flock passes' counts 0 '9 passed, 47 skipped'
+check 'flock passes' counts 0 '9 passed, 48 skipped'
 check 'the verdict says what it covers' grep -q '^verdict: good.*did not use REDIS_URL' "$out"
 check 'the sweep is part of the default run' says 'sweep-release   skipped: the lock does not use'
 check 'a lock without a lease is not blamed' says 'stop-holder     skipped: the lock did not expire'
 
 collect dlock
-check 'dlock passes' ends 0 'verdict: good: no violation in 46 runs'
+check 'dlock passes' ends 0 'verdict: good: no violation in 47 runs'
 check 'and skips nothing' is "$(grep -cE 'skipped|not proven' "$out")" 0
 check 'a call that outlasts an outage is named' says 'outage          passed: A still waited after'
 check 'its own channels are no keyspace notifications' eval '! says notifications'
 
 collect redlock
-check 'a sound Redlock passes' counts 0 '56 passed, 3 unavoidable, 1 skipped'
+check 'a sound Redlock passes' counts 0 '57 passed, 3 unavoidable, 1 skipped'
 check 'the report says that the sweep was left out' says 'that needs --scenario sweep'
 check 'and a restart excuses nothing on a quorum' \
     is "$(with unavoidable)" 'eviction clock-forward clock-bare'

@@ -28,6 +28,7 @@ Plain SharesItsOwner stop-holder foreign-release new owner
 Plain ReleasesAfterBusy calm overlap B sent that
 Plain RoundsDown odd-lease overlap rounded up
 Plain Stamped client-ahead client-clock B sent that
+Plain TakesDisconnectForDeath cut-holder overlap was overwritten
 Plain StaysBusy calm starved A keeps answering
 Waiting GrantsAfterLongWait $work/decides overlap stored nothing
 Waiting WaitsOnlyForRelease kill-holder starved B hangs
