@@ -26,6 +26,19 @@ static uint64_t sum(const _Atomic uint64_t *numbers)
     return all;
 }
 
+/* A good run can have anomalies, so the first one must not look like a verdict. */
+static void explain_anomalies(uint64_t anomalies)
+{
+    static bool is_explained;
+    if (anomalies > 0 && !is_explained) {
+        is_explained = true;
+        clear_progress();
+        fputs("A holder has seen an anomaly, such as a second holder or an old fence. A fault that "
+              "loses data\ncan excuse that, so wait for the verdict.\n",
+              stderr);
+    }
+}
+
 /* Once a second on a terminal, else ten times in all, and each minute. */
 static void show_progress(int64_t now)
 {
@@ -38,13 +51,16 @@ static void show_progress(int64_t now)
     if (now - shown_at < period) {
         return;
     }
+
     uint64_t acquired = sum(run.work.witness->acquired);
+    uint64_t anomalies = sum(run.work.witness->suspicions);
+    explain_anomalies(anomalies);
     fprintf(stderr,
             "%s%4" PRId64 " of %" PRId64 " s: %" PRIu64 " acquisitions, %.0f a second; %" PRIu32
-            " faults; %" PRIu64 " suspected overlaps%s",
+            " faults; %" PRIu64 " %s%s",
             terminal ? "\r" : "", (now - run.began) / 1000000, settings.seconds, acquired,
             (double)(acquired - shown) * 1e6 / (double)(now - shown_at),
-            atomic_load(&run.fault_tape.count), sum(run.work.witness->suspicions),
+            atomic_load(&run.fault_tape.count), anomalies, anomalies == 1 ? "anomaly" : "anomalies",
             terminal ? "  " : "\n");
     shown_at = now;
     shown = acquired;

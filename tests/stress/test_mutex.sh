@@ -114,6 +114,7 @@ check 'no faults: status 0' is "$status" 0
 check 'no faults: says what was not exercised' says 'NOT exercised'
 check 'no faults: JUnit skips those cases' junit 0 0 '[89]'
 check 'no faults: Markdown: verdict first' eval "head -n 1 '$work/md' | grep -q 'verdict: good'"
+check 'no faults: no anomaly is announced' eval '! says "has seen an anomaly"'
 check 'no faults: says the seed' says 'seed 7'
 check 'no faults: JSON' json_parses "$work/json"
 check 'no faults: JSON: good' json verdict '"good"'
@@ -337,6 +338,9 @@ broken 'whoever asks is granted' \
 redis script flush >/dev/null   # else the server runs the correct scripts until it restarts
 restarts "$work/mutex" nosave
 check 'whoever asks is granted: a restart does not hide that' is "$status" 1
+check 'whoever asks is granted: the progress counts anomalies' grep -q '[1-9][0-9]* anomal' "$out"
+check 'whoever asks is granted: and explains them once' \
+    is "$(grep -c 'wait for the verdict' "$out")" 1
 broken 'a release takes what is not its own' \
     's/if holder == owner then/if holder then/' \
     --seconds 4 --faults stop-holder --expiry-ms 100
