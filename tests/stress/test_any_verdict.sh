@@ -142,6 +142,31 @@ END
 judge "sh $work/database" --scenario calm
 check 'a command has its sender and its database' says 'runs for B in database 3: "set"'
 
+# --- notes
+
+# Its fence never grows, and it takes each release for a loss.
+cat >"$work/noted" <<END
+$control "\$1" | sed -u 's/^acquired\$/acquired 7/; s/^released\$/lost/'
+END
+notes() { sed -n 's/^note \([a-z-]*\), in /\1 /p' "$1" | cut -d : -f 1 | paste -s -d , -; }
+
+judge "sh $work/noted none" --scenario calm,release --lease-ms 10000 --markdown "$work/markdown"
+check 'notes do not fail the test' counts 0 '2 passed'
+check 'each kind is named once' is "$(notes "$out")" 'false-lost 2 runs,old-fence 2 runs'
+check 'in a sentence' says "B's fence is 7, which is not above A's earlier fence, 7."
+check 'the Markdown has them too' grep -q 'note old-fence, in 2 runs: ' "$work/markdown"
+again=$(sed -n '/^note old-fence/{ n; s/^  to repeat it: //p; }' "$out")
+check 'the shorter run is named' is "$again" '--scenario release --timelines'
+
+# shellcheck disable=SC2086 # words
+judge "sh $work/noted none" ${again:---scenario calm} --lease-ms 10000
+check 'that run shows the note in its timeline' says 'JUDGE  old-fence: '
+
+judge "sh $work/noted trusting" --scenario release,late-reply
+check 'timelines do not push the notes off the screen' \
+    eval "is $status 1 && tail -n 2 '$out' | grep -q '^note old-fence'"
+check 'nor are they repeated with the verdict' is "$(grep -c '^note old-fence' "$out")" 1
+
 # --- outages and long holds
 
 echo "A acquires; A releases; A's connections are refused; A tries once; A is killed" \

@@ -154,6 +154,16 @@ static char *example_text(const struct run *run, const struct breach *breach, si
     return text_close(&text);
 }
 
+/* A run that passes shows its timeline only on request. */
+static char *note_text(const struct run *run, const struct breach *breach, size_t end)
+{
+    (void)end;
+    struct text text;
+    fprintf(text_open(&text), "%s.\n  to repeat it: --scenario %s --timelines\n", breach->text,
+            run->story->name);
+    return text_close(&text);
+}
+
 /* The places are names that --skip takes. */
 static void add_place(struct example *example, const struct run *run)
 {
@@ -180,7 +190,10 @@ static bool is_better(const struct example *offered, const struct example *kept)
                                          : offered->length < kept->length;
 }
 
-static void offer(struct example *kept, const struct run *run, const struct breach *breach)
+typedef char *text_writer(const struct run *run, const struct breach *breach, size_t end);
+
+static void offer(struct example *kept, const struct run *run, const struct breach *breach,
+                  text_writer *text_of)
 {
     const struct timeline *timeline = &run->timeline;
     size_t end =
@@ -193,7 +206,7 @@ static void offer(struct example *kept, const struct run *run, const struct brea
     offered.length = end;
     if (kept->text == NULL || is_better(&offered, kept)) {
         free(kept->text);
-        offered.text = example_text(run, breach, end);
+        offered.text = text_of(run, breach, end);
         *kept = offered;
     }
 }
@@ -207,12 +220,15 @@ void examples_offer(struct examples *examples, const struct run *run, const bool
         const struct breach *breach = &run->ruling.breaches[rule];
         bool fails = judge_rules[rule].weight == WEIGHT_VIOLATION && !accepted[rule];
         if (breach->event != NULL && fails && breach->event != shown) {
-            offer(&examples->of_rule[rule], run, breach);
+            offer(&examples->of_rule[rule], run, breach, example_text);
             shown = breach->event;
+        }
+        if (breach->event != NULL && judge_rules[rule].weight == WEIGHT_NOTE) {
+            offer(&examples->of_note[rule], run, breach, note_text);
         }
     }
     if (run->result == NOT_PROVEN && run->timeline.count > 0) {
-        offer(&examples->not_proven, run, &(struct breach){0});
+        offer(&examples->not_proven, run, &(struct breach){0}, example_text);
     }
 }
 
@@ -256,10 +272,21 @@ bool examples_print(const struct examples *examples)
     return printed;
 }
 
+void examples_print_notes(FILE *out, const struct examples *examples, const int *found)
+{
+    for (int rule = 0; rule < RULES; rule++) {
+        if (examples->of_note[rule].text != NULL) {
+            fprintf(out, "note %s, in %d %s: %s", judge_rules[rule].name, found[rule],
+                    found[rule] == 1 ? "run" : "runs", examples->of_note[rule].text);
+        }
+    }
+}
+
 void examples_free(struct examples *examples)
 {
     for (int rule = 0; rule < RULES; rule++) {
         free(examples->of_rule[rule].text);
+        free(examples->of_note[rule].text);
     }
     free(examples->not_proven.text);
 }

@@ -1,8 +1,11 @@
-/* Chooses one run for each kind of violation, and the events that explain it on one screen. */
+/* Chooses one run for each kind of violation, and the events that explain it on one screen. Also
+ * chooses one for each kind of note, which gets only a sentence. */
 #ifndef ANY_EXAMPLES_H
 #define ANY_EXAMPLES_H
 
 #include "stress/any/pool/attempt.h"
+
+#include <stdio.h>
 
 /* The best of the runs that show the same thing. */
 struct example {
@@ -15,6 +18,7 @@ struct example {
 
 struct examples {
     struct example of_rule[RULES];
+    struct example of_note[RULES];
     struct example not_proven;
 };
 
@@ -23,6 +27,9 @@ void examples_offer(struct examples *examples, const struct run *run, const bool
 
 /* Returns false if there are none. */
 bool examples_print(const struct examples *examples);
+
+/* `found` has the number of runs for each rule. */
+void examples_print_notes(FILE *out, const struct examples *examples, const int *found);
 
 void examples_free(struct examples *examples);
 

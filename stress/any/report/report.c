@@ -309,11 +309,11 @@ static const char *why_incomplete(const struct report *report)
     return report->totals[SKIPPED] == report->runs ? "all scenarios were skipped" : NULL;
 }
 
-static bool write_summary(struct report *report, const char *verdict, const char *totals)
+static bool write_summary(struct report *report, const char *verdict, const char *details)
 {
     struct summary summary = {.program = program_name(),
                               .verdict = verdict,
-                              .details = totals,
+                              .details = details,
                               .seconds = in_seconds(relay_clock_us() - report->began),
                               .cases = report->cases,
                               .count = (size_t)report->case_count};
@@ -567,9 +567,10 @@ static bool print_timelines(const struct report *report)
     return printed;
 }
 
-static void print_report(const struct report *report, const char *verdict, const char *totals)
+static void print_report(const struct report *report, const char *verdict, const char *title)
 {
-    printf("\nverdict: %s\n%s", verdict, totals);
+    printf("\nverdict: %s\n", verdict);
+    print_totals(stdout, report, title);
     bool long_report =
         report->options.all_timelines ? print_timelines(report) : examples_print(&report->examples);
 
@@ -577,6 +578,7 @@ static void print_report(const struct report *report, const char *verdict, const
     if (long_report) {
         printf("\nverdict: %s\n", verdict);
     }
+    examples_print_notes(stdout, &report->examples, report->found);
 }
 
 bool report_close(struct report *report, const char *title)
@@ -586,13 +588,14 @@ bool report_close(struct report *report, const char *title)
     print_gaps(text.out, report);
     char *verdict = text_close(&text);
     print_totals(text_open(&text), report, title);
-    char *totals = text_close(&text);
+    examples_print_notes(text.out, &report->examples, report->found);
+    char *details = text_close(&text);
 
     clear_progress();
-    print_report(report, verdict, totals);
+    print_report(report, verdict, title);
     fflush(stdout);   /* a report may go to /dev/stdout */
     bool written = report->json == NULL || json_close(report, title);
-    written = write_summary(report, verdict, totals) && written;
+    written = write_summary(report, verdict, details) && written;
 
     for (int i = 0; i < report->case_count; i++) {
         free((char *)report->cases[i].name);
@@ -603,6 +606,6 @@ bool report_close(struct report *report, const char *title)
     free(report->cases);
     free(report->last_timeline);
     free(verdict);
-    free(totals);
+    free(details);
     return written;
 }

@@ -1,5 +1,6 @@
-/* Prints the results: a line for each scenario, then the verdict, the totals and one timeline for
- * each kind of violation. Also writes them with all timelines, as JSON, JUnit XML and Markdown. */
+/* Prints the results: a line for each scenario, then the verdict, the totals, one timeline for each
+ * kind of violation, and a sentence for each kind of note. Also writes them with all timelines, as
+ * JSON, JUnit XML and Markdown. */
 #ifndef ANY_REPORT_H
 #define ANY_REPORT_H
 
