@@ -204,27 +204,27 @@ check 'a test that does not start replaces the old reports' reported 0 1
 # --- the page ---
 
 page=docs/any-lock.md
+stories=docs/contributing/stress.md
 run 20 "$any" --steps
 check '--steps explains the steps, as the page says' says '# After the last step'
 
-story "$(block $page 'server 1 is killed')"
+story "$(block $stories 'server 1 is killed')"
 judge "$control none" --quorum 5 "$roomy" --scenario "$work/story"
 check "the page's story for a quorum passes" counts 0 '1 passed'
 
-story "$(block $page '# A lock survives')"
+story "$(block $stories '# A lock survives')"
 judge "$control none" --scenario "$work/story"
 check "the page's story for one server passes" counts 0 '1 passed'
 
 check_out
 only() { borrow build/release/any "$any" "$roomy --attempts 8 --scenario $*"; } # SCENARIO OPTION...
-cp $workers/flock.sh "$checkout/my-worker"
-first_commands=$(block $page "make stress-any LOCK='./my-worker'")
+cp $workers/flock.sh "$work/my-worker"
+first_commands=$(block $page 'make -C dlock stress-any')
 
 only calm
-typed "$(echo "$first_commands" | sed 1q)"
+typed "cd ..; $(echo "$first_commands" | sed 1q)"
 check "the page's command tests the user's worker" counts 0 '1 passed'
 
-mv "$checkout/my-worker" "$work"
 typed "cd ..; GITHUB_STEP_SUMMARY='$markdown'
     $(sed -n '/- run: >$/,/- uses:/p' $page | sed '1d; $d' | tr -d '\n')"
 check "the step of the page's workflow passes" counts 0 '1 passed'
@@ -239,7 +239,7 @@ shown_defect() {
     status=$(sed -n 's/^make.* Error //p' "$out")
     check "the page's command finds the violation $3" caught "$2" "$3"
 }
-shown_defect "$(echo "$first_commands" | sed 1d)" late-reply expired
+shown_defect "cd ..; $(echo "$first_commands" | sed 1d)" late-reply expired
 shown_defect "$(block $page "make stress-any LOCK='$control forgetful'")" restart-bare empty-vote
 
 only late-release
