@@ -52,6 +52,10 @@ $(sort $(MAKECMDGOALS)):
 	@$(MAKE) --no-print-directory $@
 else
 
+# A switch that is 0 is off. The rules and the scripts only ask whether it is empty.
+$(foreach name,V WERROR NO_INSTALL QUICK,$(if $(filter 0,$($(name))), \
+    $(eval override $(name) :=)$(eval export $(name))))
+
 PREFIX ?= /usr/local
 Q := $(if $(V),,@)
 

@@ -21,13 +21,18 @@ here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
 . "$here/tools/mutants/suites.sh"
 . "$here/fuzz/found.sh"
 . "$here/tests/harness/shell/load.sh"
+. "$here/tests/harness/shell/numbers.sh"
+. "$here/fuzz/settings.sh"
 if [ "$1" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
     exit 0
 fi
 places=${FUZZ_PLACES:-1-40}
+first=${places%%-*}
+first=$(whole_number 'each end of FUZZ_PLACES' "${first:-1}" 0) || exit 2
+last=$(whole_number 'each end of FUZZ_PLACES' "${places#*-}" 1) || exit 2
 lists=${FUZZ_LISTS:-fuzz/parsers.txt fuzz/several_replies.txt}
-seconds=${FUZZ_SECONDS:-60}
+seconds=$(fuzz_seconds) || exit 2
 targets=${FUZZ_TARGETS:-$(ls "$here/fuzz/corpus")}
 build=build/check-fuzz
 work=$(mktemp -d) || exit 1
@@ -43,7 +48,7 @@ die() {
 
 plant() {
     # shellcheck disable=SC2046,SC2086 # the names have no blanks
-    LC_ALL=C awk -v first="${places%-*}" -v last="${places#*-}" -f fuzz/draw/plant.awk \
+    LC_ALL=C awk -v first="$first" -v last="$last" -f fuzz/draw/plant.awk \
         $(sed '/^#/d; s/ .*//' $lists) >out/places && sh tools/header.sh
 }
 

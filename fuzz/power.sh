@@ -11,10 +11,13 @@
 here=$(CDPATH='' cd "$(dirname "$0")/.." && pwd) || exit 1
 . "$here/tools/mutants/suites.sh"
 . "$here/fuzz/found.sh"
+. "$here/tests/harness/shell/numbers.sh"
+. "$here/fuzz/settings.sh"
 if [ "$1" = --help ]; then
     sed -n '2,/^$/s/^# \{0,1\}//p' "$0"
     exit 0
 fi
+FUZZ_SECONDS=$(fuzz_seconds) || exit 2
 work=$(mktemp -d) || exit 1
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM HUP

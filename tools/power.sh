@@ -17,6 +17,7 @@
 
 cd "$(dirname "$0")/.." || exit 2
 . tests/harness/shell/load.sh
+. tests/harness/shell/numbers.sh
 runs=10
 jobs=$((3 * processors))
 only=
@@ -50,9 +51,8 @@ while [ $# -gt 0 ]; do
 done
 # shellcheck disable=SC2086 # words
 [ $# -gt 0 ] || set -- ${POWER_OBJECTS-}
-for number in "$runs" "$jobs"; do
-    case $number in '' | *[!0-9]* | 0*) die '--runs and --jobs need a positive number' ;; esac
-done
+runs=$(whole_number --runs "$runs" 1) || exit 2
+jobs=$(whole_number --jobs "$jobs" 1) || exit 2
 
 work=$(mktemp -d) || exit 2
 running=

@@ -29,6 +29,8 @@
 . "$(dirname "$0")/../tests/harness/shell/load.sh"
 # shellcheck source=tests/harness/shell/leaks.sh
 . "$(dirname "$0")/../tests/harness/shell/leaks.sh"
+# shellcheck source=tests/harness/shell/numbers.sh
+. "$(dirname "$0")/../tests/harness/shell/numbers.sh"
 
 title=
 if [ "$1" = -s ]; then
@@ -38,15 +40,13 @@ fi
 directory=$1
 shift
 mkdir -p "$directory" || exit 1
-jobs=${TEST_JOBS:-$((3 * processors))}
-for number in "$jobs" "${TEST_LIMIT:-600}"; do
-    case $number in
-    *[!0-9]* | 0*)
-        echo "run.sh: TEST_JOBS and TEST_LIMIT must be positive numbers, not '$number'" >&2
-        exit 2
-        ;;
-    esac
-done
+jobs=$(whole_number TEST_JOBS "${TEST_JOBS:-$((3 * processors))}" 1) || exit 2
+[ -z "$TEST_LIMIT" ] || TEST_LIMIT=$(whole_seconds TEST_LIMIT "$TEST_LIMIT" 1) || exit 2
+# The suites read these two, and would take an empty one for 0.
+[ -n "$DLOCK_SEED" ] || unset DLOCK_SEED
+[ -n "$DLOCK_SEEDS" ] || unset DLOCK_SEEDS
+[ -z "$DLOCK_SEED" ] || DLOCK_SEED=$(whole_seed DLOCK_SEED "$DLOCK_SEED") || exit 2
+[ -z "$DLOCK_SEEDS" ] || DLOCK_SEEDS=$(whole_number DLOCK_SEEDS "$DLOCK_SEEDS" 0) || exit 2
 work=$(mktemp -d) || exit 1
 : >"$work/counts" # for each suite: passed, failed, step, start, end, processor seconds
 : >"$work/steps"

@@ -30,11 +30,11 @@ do
 done
 
 judge "$workers/flock.sh" --scenario calm,kill-holder,late-reply
-check 'flock passes' counts 0 '2 passed, 1 skipped'
+check 'flock passes a short run' counts 0 '2 passed, 1 skipped'
 check 'a skipped scenario is named' says 'late-reply      skipped: the lock does not use REDIS_URL'
 
 judge "'$dlock' waiting" --scenario calm,stop-holder,late-reply
-check 'dlock passes' ends 0 '3 passed'
+check 'dlock passes a short run' ends 0 '3 passed'
 leaves_nothing dlock
 
 conclude

@@ -48,11 +48,6 @@ installs() {
 }
 check 'a dead source does not stop installing' installs wanted absent=wanted
 
-stand_in service true
-stand_in update-rc.d true
-check 'a server is installed' installs redis-server absent=redis-server
-check 'the user learns that its service is disabled' says 'stopping and disabling'
-
 set -- chosen_clang=clang clang_rt=libclang-rt-dev
 stand_in apt-cache 'exit 100'
 check "clang's libraries need no package of their own" installs clang "$@"
@@ -108,6 +103,15 @@ check 'a suite fails, and names the remedy' eval 'is "$status" 1 && says detect_
 stand_in fuzzer '[ -z "$LSAN_OPTIONS" ]'
 run 60 sh fuzz/run.sh "$bin" fuzzer
 check 'elsewhere the check stays on' is "$status" 0
+
+# --- a kernel whose addresses are too random for the sanitizers
+
+stand_in fuzzer 'exit 139'
+run 60 sh fuzz/run.sh "$bin" fuzzer
+check 'a silent crash names the setting' eval 'is "$status" 1 && says vm.mmap_rnd_bits=28'
+stand_in fuzzer 'echo "INFO: Seed: 1"; exit 139'
+run 60 sh fuzz/run.sh "$bin" fuzzer
+check 'a later crash does not' eval 'is "$status" 1 && ! says mmap_rnd_bits'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

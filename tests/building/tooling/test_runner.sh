@@ -84,7 +84,7 @@ run 60 sh -c "$both"
 check 'no terminal: no progress' eval '! says " of 2"'
 for setting in TEST_JOBS=0 TEST_JOBS=many TEST_LIMIT=-1; do
     run 60 sh -c "$setting $both"
-    check "$setting: is refused" says 'must be positive numbers'
+    check "$setting: is refused" eval "is $status 2 && says 'takes a whole number from 1 '"
 done
 
 # --- steps ---
