@@ -70,6 +70,7 @@ check "$page: one target is fuzzed" succeeds_with 'fuzzing url for 600 s'
 typed "$(readme_command fuzz)"
 check 'README.md: the fuzzer reports as shown' eval "is $status 0 && says_as_in_readme fuzz"
 
+page=docs/contributing/fuzzing.md
 # With these variables, AFL++ accepts a busy machine that is not tuned for it.
 export AFL_NO_AFFINITY=1 AFL_SKIP_CPUFREQ=1 AFL_I_DONT_CARE_ABOUT_MISSING_CRASHES=1
 find "$checkout/fuzz/corpus/url" -type f | sort | sed 1,3d | xargs rm
@@ -77,7 +78,6 @@ typed "$(block $page 'export CC=afl' |
     sed 's/-g -O1/-O0 -DDLOCK_STATIC/; s/^afl-fuzz/& -E 1 -t 60000/')"
 check "$page: AFL++ builds and runs a target" succeeds_with 'Execution limit was reached'
 
-page=docs/contributing/fuzzing.md
 typed "$(block $page 'make fuzz-draw' |
     sed -E "s/=([0-9]+)-[0-9]+/=\1-\1/; s/'wire small'/pem/")"
 check "$page: the first of the random faults is tried" succeeds_with ' missed'
