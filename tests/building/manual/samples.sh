@@ -16,8 +16,8 @@ $3"
 here() { sed -E "s#([\"=])(redis|valkey|unix)[a-z+]*://[^\"]*#\\1unix://$socket#" "$@"; }
 
 # extract PAGE: each block that names its language becomes a file $work/PAGE-NUMBER.LANGUAGE. Each
-# language is numbered separately. In the page on event loops, headings replace the numbers. A page
-# in a folder of docs/ is named FOLDER-PAGE, because another page may have the same file name.
+# language is numbered separately. In the pages on event loops, headings replace the numbers. A page
+# in any folder but docs/ is named FOLDER-PAGE, because another page may have the same file name.
 extract() {
     stem=$(echo "${1#docs/}" | tr / -)
     here "$1" | awk -v out="$work/${stem%.md}" '

@@ -205,21 +205,22 @@ none "the pages have each name of the header's rules" "$(
     done
 )"
 
-# --- the page for reviewers
+# --- the page on reading the code
 
+reading=docs/contributing/reading.md
 quoted() { grep -o '`[^`]*`' | tr -d '`'; }
-none 'docs/review.md names only files that exist' "$(
-    quoted <docs/review.md | grep -E '^[a-z_/]*(/|\.h|\.lua)$' | while read -r path; do
+none "$reading names only files that exist" "$(
+    quoted <$reading | grep -E '^[a-z_/]*(/|\.h|\.lua)$' | while read -r path; do
         [ -e "$path" ] || [ -e "src/$path" ] || echo "$path"
     done
 )"
-none 'docs/review.md names only functions that exist' "$(
-    quoted <docs/review.md | grep '^dlocki_' | while read -r name; do
+none "$reading names only functions that exist" "$(
+    quoted <$reading | grep '^dlocki_' | while read -r name; do
         grep -q "^static.* $name(" dlock.h || echo "$name"
     done
 )"
-deciding() { sed -n '/^| read |/,/^$/p' docs/review.md | cut -d '|' -f "$1" | quoted; } # COLUMN
-none 'each test of docs/review.md catches a mutant' "$(
+deciding() { sed -n '/^| read |/,/^$/p' $reading | cut -d '|' -f "$1" | quoted; } # COLUMN
+none "each test of $reading catches a mutant" "$(
     deciding 4 | while read -r name; do
         grep -qrE ":$name( |$)" tests/mutants || echo "$name"
     done
@@ -239,7 +240,7 @@ source_of() {
 }
 lines=$(deciding 2 | while read -r name; do source_of "$name"; done | wc -l)
 about=$(((lines + 50) / 100))00
-states docs/review.md 'number of deciding lines' "$about lines"
+states $reading 'number of deciding lines' "$about lines"
 states README.md 'number of deciding lines' "$about lines"
 
 # --- the command's tables and its man page
