@@ -27,12 +27,13 @@ USE IT
             }
             dlock_options options = {.wait_ms = 5000, .auto_renew = true};
             dlock_lock lock = DLOCK_INIT;
-            if (dlock_acquire(factory, &lock, "lock:orders:42", &options)) {
-                printf("acquired, fence %llu\n", (unsigned long long)dlock_fence(&lock));
-                dlock_release(&lock);
-            } else {
-                printf("not acquired: %s\n", dlock_why(&lock)->text);
+            if (!dlock_acquire(factory, &lock, "lock:orders:42", &options)) {
+                fprintf(stderr, "%s\n", dlock_why(&lock)->text);
+                dlock_close(factory);
+                return 1;
             }
+            printf("acquired, fence %llu\n", (unsigned long long)dlock_fence(&lock));
+            dlock_release(&lock);
             dlock_close(factory);
         }
 

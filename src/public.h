@@ -824,7 +824,8 @@ static const defer_t defer = defer_t();
 #endif
 
 /* Tries to acquire a lock in its constructor, and releases it in its destructor, which never
- * throws. A guard cannot be copied or moved.
+ * throws. Test it with `if (guard)`, because a failed acquire throws nothing either. A guard cannot
+ * be copied or moved.
  * With `defer` the constructor does not acquire. After dlock_close a guard must not acquire again.
  * The key is copied. For std::unique_lock and std::scoped_lock, use dlock::mutex instead. */
 class guard {

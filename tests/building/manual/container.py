@@ -15,7 +15,7 @@ PAGE = pathlib.Path("docs/containers.md").read_text()
 
 def expanded(container, job):
     """Kubernetes replaces $(NAME) in the command with the container's variable."""
-    fields = {"metadata.labels['job-name']": job}
+    fields = {"metadata.labels['batch.kubernetes.io/job-name']": job}
     words = container["command"]
     for variable in container.get("env", []):
         value = fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]

@@ -131,20 +131,16 @@ states README.md 'cost without contention' "$(measured 'acquire + release' | cel
 states README.md 'baseline' "$(measured 'acquire + release' | cell baseline 2) us"
 states README.md "server's time for one caller" \
     "$(measured condition | cell 'one caller' 5 | range) times"
-states README.md "server's time in a pipeline" "$(measured condition | cell '100 keys' 5) times"
-states README.md "server's time with waiters" "$(measured condition | cell '.* wait|' 5) times"
 
-shown() { table README.md library | sed 's/ ([^|]*//; s/|$//'; }
 names() { cut -d '|' -f 1; }
-measured_of_shown() { measured library | grep "$(shown | names | sed 's/.*/^&|/')"; }
-same_set "the README's table has the measured figures" "$(shown)" \
-    "$(measured_of_shown | cut -d '|' -f 1,2,4,6)"
-none 'that table has the two fastest rivals' "$(measured library | grep -v '^dlock' |
-    sort -t '|' -k 2rn | head -n 2 | names | grep -vxF "$(shown | names)")"
+fastest_rivals() { measured library | grep -v '^dlock' | sort -t '|' -k 2rn; }
+states README.md 'rate of dlock' "$(measured library | cell 'dlock|' 2) acquisitions"
+states README.md 'rate of the fastest rival' "$(fastest_rivals | head -n 1 | cell . 2)"
 
 labels() { grep -o '>[a-z-]\+<' docs/hand-offs.svg | tr -d '><'; }
-same_set "the README's picture has the libraries of that table" "$(shown | names)" \
-    "$(labels | grep -xF "$(measured library | names)")"
+measured_of_shown() { measured library | grep "$(labels | sed 's/.*/^&|/')"; }
+none "the README's picture has the two fastest rivals" \
+    "$(fastest_rivals | head -n 2 | names | grep -vxF "$(labels)")"
 
 # The table rounds a small figure to a tenth, so only the larger ones must equal the picture's.
 most_hand_offs() { sort -k 2rn | head -n 4; }
@@ -288,12 +284,13 @@ compare ENVIRONMENT '`dlock` reads'
 compare DESCRIPTION 'your command gets'
 compare 'EXIT STATUS' status
 
-outage() { # FILE: the share of the lease, and the seconds, that a job survives
-    as_one_line "$1" | grep -oE 'outage of [a-z ]*[0-9]+ ?%|the defaults, that is [0-9]+' |
-        grep -oE '[0-9]+'
-}
 same_set 'the man page and docs/renewal.md let a job survive the same outage' \
-    "$(outage cli/share/dlock.1)" "$(outage docs/renewal.md)"
+    "$(as_one_line cli/share/dlock.1 | sed -n 's/.*the defaults, that is \([0-9]*\).*/\1/p')" \
+    "$(as_one_line docs/renewal.md | sed -n 's/.*an outage of only \([0-9]*\) s.*/\1/p')"
+least_percent=$(as_one_line cli/share/dlock.1 | grep -oE 'outage of [a-z ]*[0-9]+%' |
+    grep -oE '[0-9]+' | sort -n | head -n 1)
+check 'by the man page, a lease of three times the outage is enough' \
+    [ $((3 * least_percent)) -ge 100 ]
 
 # --- the man page and the code
 

@@ -92,18 +92,6 @@ run_beside() {
     status=$?
 }
 
-# serve_on_port NAME PORT-OPTION ARGUMENT...: sets port. Another program may have the port, so it
-# retries.
-serve_on_port() {
-    name=$1 option=$2
-    shift 2
-    for _ in 1 2 3 4 5 6 7 8; do
-        port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 9000))
-        launch_server "$name" "$@" --port 0 --bind 127.0.0.1 "$option" "$port" && break
-    done
-    children="$children $server_pid"
-}
-
 # client NAME OPTION...: in the background, acquires $key and holds it until `leaves NAME`.
 client() {
     mark=$work/client.$1

@@ -183,6 +183,18 @@ launch_server() {
 }
 server_replies() { redis-cli -s "$launched.sock" ping 2>&1 | grep -qE 'PONG|NOAUTH'; }
 
+# serve_on_port NAME PORT-OPTION ARGUMENT...: sets port. Another program may have the port, so it
+# retries.
+serve_on_port() {
+    name=$1 option=$2
+    shift 2
+    for _ in 1 2 3 4 5 6 7 8; do
+        port=$((12000 + $(od -An -N2 -tu2 /dev/urandom) % 9000))
+        launch_server "$name" "$@" --port 0 --bind 127.0.0.1 "$option" "$port" && break
+    done
+    children="$children $server_pid"
+}
+
 # shows_last_words NAME COMMAND...: the command starts a private server, which fails.
 shows_last_words() {
     tested=$1
