@@ -38,6 +38,25 @@ def test_ctrl_c_ends_a_wait(server):
     """)
 
 
+@pytest.mark.parametrize("step", ["Handle(locks._factory()).wait", "sleep_ms"])
+def test_a_step_of_a_wait_runs_signal_handlers_itself(server, step):
+    """From CPython 3.13 on, bytecode runs none in a child that a thread has forked. A loop without
+    bytecode shows the same in each version."""
+    server.run(f"""
+        import collections, itertools, signal
+        from dlock._native import Handle, sleep_ms
+        signal.signal(signal.SIGALRM, signal.default_int_handler)
+
+        pauses = iter([50] * 200)
+        alarm = map(signal.setitimer, [signal.ITIMER_REAL], [0.01])
+        try:
+            collections.deque(itertools.chain(alarm, map({step}, pauses)))
+        except KeyboardInterrupt:
+            pass
+        assert list(pauses)
+    """)
+
+
 @pytest.mark.parametrize("is_reusable", [False, True])
 def test_ctrl_c_at_each_bytecode_leaves_no_lock(locks, is_reusable):
     def trace(frame, event, _):
