@@ -2,6 +2,7 @@
 #include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/sleeper.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/world/world.h"
@@ -91,20 +92,10 @@ void judge_pace(struct world *world, struct hand *hand, const struct scene *scen
     }
 }
 
-/* A hint names only the key. It reaches the factory's first waiter that rests, and those ahead. */
-static void pace_note_hint(struct client *client, int lock)
-{
-    for (int i = 0; i < client->hand_count; i++) {
-        struct hand *hand = &client->hands[i];
-        if (hand->key == lock) {
-            hand->rests_until = 0;
-            hand->looked_until = 0;
-        }
-    }
-}
-
-/* An ask that changes nothing must not wake another waiter. */
-void pace_note_command(struct world *world, const struct order *order, const struct scene *scene)
+/* An ask that changes nothing must not wake another waiter. A hint names only the key, so it can
+ * wake any waiter of the first ticket's factory, even if that ticket's own call has ended. */
+void pace_note_command(struct world *world, struct server *server, const struct order *order,
+                       const struct scene *scene)
 {
     bool may_hint = order->command == COMMAND_GIVE_BACK || order->command == COMMAND_STEP_OUT ||
                     order->is_delayed_release;
@@ -112,10 +103,13 @@ void pace_note_command(struct world *world, const struct order *order, const str
         may_hint = may_hint || holder_find(&scene->before, scene->after.all[i].owner) == NULL;
     }
 
-    for (int i = 0; i < world->client_count * HANDS && may_hint; i++) {
+    const char *first = may_hint ? first_live_ticket(world, server, order->key) : "";
+    for (int i = 0; i < world->client_count * HANDS && first[0] != 0; i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
-        if (hand->doing == ASKING && hand->key == order->key && hand->sleeps[0].is_first) {
-            pace_note_hint(hand->client, order->key);
+        if (hand->doing == ASKING && hand->key == order->key &&
+            owner_factory(lock_owner_on(hand, 0)) == owner_factory(first)) {
+            hand->rests_until = 0;
+            hand->looked_until = 0;
         }
     }
 }

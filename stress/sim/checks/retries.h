@@ -17,7 +17,8 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
 void judge_pace(struct world *world, struct hand *hand, const struct scene *scene, int place);
 
 /* A command has run that may have sent the first waiter a hint. */
-void pace_note_command(struct world *world, const struct order *order, const struct scene *scene);
+void pace_note_command(struct world *world, struct server *server, const struct order *order,
+                       const struct scene *scene);
 
 /* The acquire has ended with this code. It is UNREACHABLE if fail_open has applied. */
 void judge_retries(struct world *world, const struct hand *hand, int code);

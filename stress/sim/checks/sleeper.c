@@ -76,6 +76,13 @@ static void view_read(struct world *world, struct server *server, int lock, stru
     }
 }
 
+const char *first_live_ticket(struct world *world, struct server *server, int lock)
+{
+    struct view view;
+    view_read(world, server, lock, &view);
+    return view.first;
+}
+
 /* A waiter further back may be after a writer, so only a free lock is sure to serve the line. */
 static void sleep_update(const struct hand *hand, const struct view *view, struct sleep *sleep)
 {
@@ -342,12 +349,27 @@ static bool knows_of_a_grant(const struct hand *hand)
     return knows;
 }
 
+/* A grant that is being confirmed has used up its ticket. If the reply comes after the lease, the
+ * attempt has failed, and the caller pauses before the next one as after any other failure. */
+static void served_sleeps_end(struct hand *hand)
+{
+    for (int i = 0; i < hand->client->world->server_count; i++) {
+        if (sleep_on(hand, i)->is_granted) {
+            sleep_end(hand, i);
+        }
+    }
+}
+
 void judge_sleepers(struct world *world)
 {
     for (int i = 0; i < world->client_count; i++) {
         struct client *client = &world->clients[i];
         for (int j = 0; j < client->hand_count && client->alive; j++) {
             struct hand *hand = &client->hands[j];
+            if (hand->state == STATE_CONFIRM) {
+                served_sleeps_end(hand);
+            }
+
             int64_t since = is_waiting(hand) ? idle_since(hand) : NEVER;
             if (world->now > since && !knows_of_a_grant(hand)) {
                 sleeper_count(world, hand, since);

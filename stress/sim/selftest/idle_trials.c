@@ -240,6 +240,19 @@ static bool misses_a_hint_and_its_check(struct world *world, bool excuse)
     return has_a_slow_inbox(world, true, excuse ? 2490 : 2520);
 }
 
+static bool sleeps_after_a_grant(struct world *world, bool excuse)
+{
+    struct hand *hand = waiter_begin(world, 16, 1);
+    OBEY(world, 0, "ZREM", "{lock0}:queue", WAITER " 1 g");
+    lease_set(world, 0, WAITER, 16);
+    sleep_note_script(world, world->servers, 0);
+
+    hand->state = excuse ? STATE_CONFIRM : STATE_REST;
+    judge_sleepers(world);
+    hand->state = STATE_REST;
+    return sleeps_for(world, 100);
+}
+
 static bool cannot_ask(struct world *world, bool excuse)
 {
     waiter_begin(world, LONG_MS, 1);
@@ -263,6 +276,7 @@ const struct trial idle_trials[] = {
     {misses_a_free_seat, "it does not fit on the seat that has come free"},
     {misses_a_hint, "a fault has delayed the hint that it misses"},
     {misses_a_hint_and_its_check, "its check has not been due since a hint was lost"},
+    {sleeps_after_a_grant, "it pauses because it could not confirm a grant in time"},
     {cannot_ask, "a fault since its last ask has kept it from the free lock"},
     {NULL, NULL},
 };
