@@ -249,7 +249,10 @@ static bool sleeps_after_a_grant(struct world *world, bool excuse)
 
     hand->state = excuse ? STATE_CONFIRM : STATE_REST;
     judge_sleepers(world);
+
     hand->state = STATE_REST;
+    OBEY(world, 0, "DEL", "lock0");
+    sleep_note_script(world, world->servers, 0);
     return sleeps_for(world, 100);
 }
 
