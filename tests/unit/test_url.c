@@ -689,7 +689,7 @@ static const bad bads[] = {
     {"unix:///a?db=x", "database"},
     {"unix:///a?db=-1", "database"},
     {"unix:///a?db=1&x=2", "'?'"},
-    {"unix:///a?db=1?db=2", "database"},
+    {"unix:///a?db=1?db=2", "inside another"},
     {"unix:///a?db=2147483648", "database"},
     {"unix:///a?db=%31", "database"},
     {"unix:///a#b", "'#'"},

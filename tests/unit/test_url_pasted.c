@@ -213,6 +213,8 @@ static const char *const appended[][2] = {
     {"h?prefix=app:?replicas=1", "\"replicas\""},
     {"rediss://h?sni=n?replicas=1", "\"replicas\""},
     {"h?lazy?db=3", "\"db\""},
+    {"h?db=1?replicas=1", "Put & before it"},
+    {"h?replicas=1?tls_ca_file=ca.pem", "\"tls_ca_file\""},
     {"h?pool=1&amp;command_timeout_ms=9", "\"command_timeout_ms\""},
     {"h?password=a&maxCRET=b?db=3", "inside another"},
     {"redis://a redis://b?timeout=5?replicas=1", "URL 2 of 2"},
