@@ -49,6 +49,13 @@ static int64_t open_at(const struct world *world, const struct server *server,
     return holders->count > 0 ? server_true_time(world, server, holders->ends_us) : 0;
 }
 
+/* Where other data has replaced the queue, the waiter that gives way can take the part again. */
+static bool has_no_line(struct world *world, struct server *server, int lock)
+{
+    const struct model_key *queue = server_key(world, server, lock, "queue");
+    return queue != NULL && !queue->sorted;
+}
+
 void split_note(struct world *world, int lock)
 {
     const struct hand *waiters[SERVERS] = {NULL};
@@ -59,6 +66,9 @@ void split_note(struct world *world, int lock)
         holders_read(world, &world->servers[i], lock, &holders);
         waiters[i] = waiter_among(world, &holders);
         times[i] = waiters[i] != NULL ? 0 : open_at(world, &world->servers[i], &holders);
+        if (has_no_line(world, &world->servers[i], lock)) {
+            times[i] = NEVER;
+        }
         is_contested = is_contested || waiters[i] != NULL;
     }
 

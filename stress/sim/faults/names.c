@@ -242,6 +242,22 @@ static bool is_useless(const struct world *world, struct address address)
     return ((is_pod && is_current) || address.variant >= VARIANT_MUTE) && !world->calm;
 }
 
+/* Has a command connection outlasted its grace? Its acquires then wait for the scout. */
+static bool has_unlisted_connection(const struct client *client, int pod)
+{
+    const struct world *world = client->world;
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        const struct route *route = &socket->route;
+        bool is_ours = socket->open && socket->client == client->number &&
+                       route->role == ROLE_COMMANDS && route->address.pod == pod;
+        if (is_ours && route->unlisted_at != 0 && route->unlisted_at <= world->now) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A frozen address costs a time-out, and each failure costs a pause. */
 static void hinder_elsewhere(struct client *client, struct address address, enum role role)
 {
@@ -251,6 +267,8 @@ static void hinder_elsewhere(struct client *client, struct address address, enum
     if (role != ROLE_SCOUT) {
         hinder_pod(world, client->number, address.pod, until);
         client->knowledge.misled_until = most(client->knowledge.misled_until, until);
+    } else if (has_unlisted_connection(client, address.pod)) {
+        client->knowledge.unproven_until = most(client->knowledge.unproven_until, until);
     }
 }
 
@@ -387,6 +405,16 @@ static void return_as_replica(struct world *world, int number)
     model_forget_scripts(world->servers[number].model);
 }
 
+static void graces_begin(struct world *world, int pod)
+{
+    for (int i = 0; i < world->socket_count; i++) {
+        struct route *route = &world->sockets[i].route;
+        if (world->sockets[i].open && route->address.pod == pod && route->unlisted_at == 0) {
+            route->unlisted_at = world->now + GRACE_US;
+        }
+    }
+}
+
 static void move_name(struct world *world, int number, int fault)
 {
     struct pod *pod = &world->names.pods[number];
@@ -395,6 +423,7 @@ static void move_name(struct world *world, int number, int fault)
     pod->cached_until = least(world->calm_at, world->now + pick(world, world->names.cache_us));
     pod->missing_until = pod->cached_until;
     if (fault == FAULT_NAME_MOVES) {
+        graces_begin(world, number);
         pod->remains = REMAINS_SERVER;
         pod->apart_from = one_in(world, 3) ? pod->apart_from : pod->generation;
         tell(world, "fault: name %d moves%s, and its old address stays up", number,

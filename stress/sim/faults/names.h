@@ -26,6 +26,7 @@ enum {
     ANSWER_MAX = 6,
     FRESH_US = 2500000,   /* a client may dial an address this long after an answer gave it */
     REFRESH_US = 6000000, /* a name in use is looked up every 5 s, and that takes a moment  */
+    GRACE_US = 30000000,  /* acquires may go to an address that its name lacks for this long */
     MISSING_US = 31000000 /* no acquire is sent to an address that its name lacks for 30 s  */
 };
 
@@ -122,6 +123,7 @@ struct route {
     int late_answers;       /* such answers after MISSING_US, a refresh apart              */
     int64_t late_answer_at; /* the next one counts from then on                            */
     int64_t vouched_at; /* a lookup gives the client this address then; NEVER = none has yet */
+    int64_t unlisted_at; /* from then on, its name may have lacked it for 30 s; 0 = it has not */
     int late_asks; /* since the name has left this address */
     int64_t late_ask_at;
     bool has_slow_scout; /* on a quorum, a call has ended before the scout */

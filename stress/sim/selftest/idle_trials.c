@@ -328,6 +328,15 @@ static bool keeps_a_minority(struct world *world, bool excuse)
     return sleeps_for(world, 5000);
 }
 
+static bool splits_without_a_line(struct world *world, bool excuse)
+{
+    split_begin(world, false);
+    for (int i = 0; i < (excuse ? 3 : 2); i++) {
+        OBEY(world, i, "SET", "{lock0}:queue", "other data");
+    }
+    return sleeps_for(world, 5000);
+}
+
 static bool gives_way_late(struct world *world, bool excuse)
 {
     split_begin(world, false);
@@ -378,6 +387,7 @@ const struct trial quorum_idle_trials[] = {
     {misses_free_servers, "the servers that have come free are a minority"},
     {cannot_ask_some_servers, "the free servers that it can ask are a minority"},
     {keeps_a_minority, "a holder has the majority while it keeps a minority"},
+    {splits_without_a_line, "other data has replaced the queues that a majority needs"},
     {gives_way_late, "a split among waiters has lasted only a few rounds"},
     {gives_way_later_still, "it has often given way before, and so pauses for longer"},
     {overtakes_by_a_clock, "it overtakes by less than the servers' clocks differ"},
