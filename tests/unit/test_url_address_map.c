@@ -178,7 +178,7 @@ static const char *const refusals[][2] = {
     {"h?address_map=S3CRET=b:2", "without a port"},
     {"h?address_map=a:1=S3CRET", "without a port"},
     {"h?address_map=[::1]=b:2", "without a port"},
-    {"h?address_map=a:1=b:2,password=S3CRET", "without a port"},
+    {"h?address_map=a:1=b:2,password=S3CRET", "inside another"},
     {"h?address_map=a:=b:2", "1 to 65535"},
     {"h?address_map=a:0=b:2", "1 to 65535"},
     {"h?address_map=a:1=b:65536", "1 to 65535"},
@@ -205,7 +205,7 @@ static const char *const refusals[][2] = {
     {"h,address_map=a:1=b:2,pool-1:3=S3CRET:4", "address_map= before each"},
     {"h,address_map=a:1=b:2%2Cc:3=d:4", "second '='"},
     {"h?address_map=a:1=b:2, c:3=d:4", "space"},
-    {"h?address_map=a:1=b:2,prefix=p", "prefix= inside"},
+    {"h?address_map=a:1=b:2,prefix=p", "Put & before it"},
     {"redis://a redis://:S3CRET@b?address_map=$b:1=c:2", "entries. This is about URL 2 of 2."},
 };
 
