@@ -10,7 +10,7 @@
  *   that replaces the check after its own lease.
  * - The lease is the 2 s of a hand-off that is about to be confirmed.
  * - No script has made the change: an operator has deleted a key, or the first waiter has died.
- * - Too many dead tickets are ahead.
+ * - Too many dead tickets are ahead, or a waiter without an inbox, whose own ask keeps its place.
  *
  * A waiter that is about to step out may put off the ask after a hint by 100 ms, because the
  * step-out serves the queue too.
@@ -44,6 +44,7 @@ struct view {
     struct holders holders;
     const char *first;   /* the first ticket whose inbox has a subscriber; "" = none */
     size_t dead;         /* tickets ahead of it                                      */
+    bool has_poller;     /* one of those belongs to a call that still waits          */
 };
 
 /* The index in hand->sleeps. A cluster's lock can move to another server. */
@@ -59,11 +60,21 @@ static struct sleep *sleep_on(struct hand *hand, int server)
 
 /* -------------------------------------------------------------------------------------- changes */
 
+static bool is_of_a_waiter(struct world *world, const struct model_member *ticket)
+{
+    char owner[OWNER_LENGTH + 1] = "";
+    memcpy(owner, ticket->bytes, (size_t)least((int64_t)ticket->length, OWNER_LENGTH));
+
+    const struct hand *hand = hand_of(world, owner);
+    return hand != NULL && is_waiting(hand);
+}
+
 static void view_read(struct world *world, struct server *server, int lock, struct view *view)
 {
     const struct model_key *queue = server_key(world, server, lock, "queue");
     view->server = server;
     view->first = "";
+    view->has_poller = false;
     holders_read(world, server, lock, &view->holders);
 
     for (view->dead = 0; queue != NULL && queue->sorted && view->dead < queue->count;
@@ -73,6 +84,7 @@ static void view_read(struct world *world, struct server *server, int lock, stru
             view->first = ticket->bytes;
             return;
         }
+        view->has_poller = view->has_poller || is_of_a_waiter(world, ticket);
     }
 }
 
@@ -131,7 +143,7 @@ static bool needs_hint(const struct hand *hand, const struct view *view, int64_t
     int64_t left_us = fits_at - world->now;
     int64_t check_us = least(CHECK_US, hand->options.expiry_ms * MS);
     bool checks_in_time = left_us + left_us / 100 + ROUNDED_US >= check_us - LATE_US;
-    return !checks_in_time && view->dead < DEAD_TICKETS &&
+    return !checks_in_time && view->dead < DEAD_TICKETS && !view->has_poller &&
            !awaits_brief_lease(world, view, fits_at);
 }
 

@@ -191,6 +191,17 @@ static bool follows_a_hand_off(struct world *world, bool excuse)
     return sleeps_for(world, 2400);
 }
 
+static bool follows_a_poller(struct world *world, bool excuse)
+{
+    waiter_begin(world, LONG_MS, 1);
+    ticket_add(world, 0, HOLDER, 1);
+    if (excuse) {
+        hand_wait(world, 1, HOLDER, LONG_MS);
+    }
+    script_run(world, 0, 200);
+    return sleeps_for(world, 1000);
+}
+
 static bool follows_dead_tickets(struct world *world, bool excuse)
 {
     waiter_begin(world, LONG_MS, 1);
@@ -275,6 +286,7 @@ const struct trial idle_trials[] = {
     {misses_a_deletion, "its check has not been due since an operator deleted the lock"},
     {follows_a_waiter_that_left, "no script has removed the waiter that was warned"},
     {follows_a_hand_off, "the lease that it misses was about to be confirmed"},
+    {follows_a_poller, "the ticket without an inbox that is ahead of it still has its waiter"},
     {follows_dead_tickets, "more dead tickets are ahead than a script skips"},
     {misses_a_free_seat, "it does not fit on the seat that has come free"},
     {misses_a_hint, "a fault has delayed the hint that it misses"},
