@@ -18,6 +18,8 @@ static void *pairs_make(void *argument)
 {
     static const dlock_options for_ever = {.wait_ms = DLOCK_FOREVER};
     struct worker *worker = (struct worker *)argument;
+    expect_signals();
+
     dlock_lock lock = DLOCK_INIT;
     while (worker->pairs_left > 0 &&
            dlock_acquire(worker->factory, &lock, worker->key, &for_ever) && dlock_release(&lock)) {

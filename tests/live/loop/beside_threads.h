@@ -17,6 +17,8 @@ struct caller {
 static void *caller_body(void *argument)
 {
     struct caller *caller = (struct caller *)argument;
+    expect_signals();
+
     int64_t start = now_ms();
     caller->answer = true;
     for (int i = 0; i < caller->rounds && caller->answer; i++) {
