@@ -228,10 +228,11 @@ static dlocki_part dlocki_option_in_name(const dlocki_url *url, dlocki_part name
 }
 
 /* Finds the "db" of "5?db=3". Only "?ssl" and its synonyms need no '='. Empty: there is none. */
-static dlocki_part dlocki_option_in_value(const dlocki_url *url, dlocki_part value)
+static dlocki_part dlocki_option_in_value(const dlocki_url *url, dlocki_part value,
+                                          const char *separators)
 {
     for (const char *c = value.from; c < value.to; c++) {
-        if (strchr(DLOCKI_SEPARATORS " \t", *c) == NULL) {
+        if (strchr(separators, *c) == NULL) {
             continue;
         }
 
@@ -273,15 +274,25 @@ static bool dlocki_is_free_name(dlocki_part name, dlocki_part value)
     return dlocki_among(naming, name) && !dlocki_among("true false", dlocki_part_next(&value, '/'));
 }
 
+/* Which signs can begin an appended option? A name that begins with a pair, such as
+ * "env=prod,db=main", has separators of its own. */
+static const char *dlocki_separators_in(dlocki_part name, dlocki_part value)
+{
+    const dlocki_part after_word = {dlocki_skip(value, "_-.:"), value.to};
+    bool is_list_of_pairs = dlocki_is_free_name(name, value) && dlocki_begins(after_word, "=");
+    return is_list_of_pairs ? "?&" : DLOCKI_SEPARATORS " \t";
+}
+
 static bool dlocki_hidden_option_check(const dlocki_url *url, dlocki_part name, dlocki_part value,
                                        dlock_error *error)
 {
-    static const char has_option[] = "The URL has an option inside another. Put & before it, or a "
-                                     "comma in a connection string.";
+    static const char has_option[] =
+        "The URL has an option inside another. Put & before it, or a comma in a connection string. "
+        "If it is part of a value in a URL, percent-encode the sign before it.";
 
     dlocki_part hidden = dlocki_option_in_name(url, name);
     if (hidden.from == hidden.to) {
-        hidden = dlocki_option_in_value(url, value);
+        hidden = dlocki_option_in_value(url, value, dlocki_separators_in(name, value));
     }
     return hidden.from == hidden.to || dlocki_url_refuse(url, hidden, true, has_option, error);
 }
