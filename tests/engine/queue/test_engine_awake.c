@@ -531,6 +531,32 @@ TEST(a_hint_wakes_the_first_of_that_line_and_no_other)
     end(crowd);
 }
 
+/* Waiters that have queued in the same microsecond keep that score, also under new owners. */
+TEST(among_equal_scores_a_hint_wakes_the_lowest_owner)
+{
+    struct crowd *crowd = begin(1);
+    struct world *world = crowd->world;
+    struct call *lowest = NULL;
+    for (int i = 0; i < 8; i++) {
+        struct call *call = crowd_acquire(crowd, 0, "k", &waits);
+        crowd_run(crowd, SETTLED);
+
+        dlocki_record *record = record_of(&call->lock);
+        record->_score = record_of(&crowd->calls[0].lock)->_score;
+        if (lowest == NULL || strcmp(record->_owner, record_of(&lowest->lock)->_owner) < 0) {
+            lowest = call;
+        }
+    }
+    assert_ptr_not_equal(lowest, &crowd->calls[0]);
+
+    int from = world->log_count;
+    world_forge(world, crowd->factories[0], "h k");
+    crowd_run(crowd, SETTLED);
+    assert_int_equal(asks_since(world, from, lowest), 1);
+    ghost_release(world);
+    end(crowd);
+}
+
 TEST(a_hint_names_any_key)
 {
     static char longest[DLOCK_KEY_MAX + 1];
