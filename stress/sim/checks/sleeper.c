@@ -10,6 +10,8 @@
  *   that replaces the check after its own lease.
  * - The lease is the 2 s of a hand-off that is about to be confirmed.
  * - No script has made the change: an operator has deleted a key, or the first waiter has died.
+ * - An operator has deleted the list of sharers. They may still work, so a waiter that leaves does
+ *   not serve the queue.
  * - Too many dead tickets are ahead, or a waiter without an inbox, whose own ask keeps its place.
  *
  * A waiter that is about to step out may put off the ask after a hint by 100 ms, because the
@@ -143,7 +145,9 @@ static bool needs_hint(const struct hand *hand, const struct view *view, int64_t
     int64_t left_us = fits_at - world->now;
     int64_t check_us = least(CHECK_US, hand->options.expiry_ms * MS);
     bool checks_in_time = left_us + left_us / 100 + ROUNDED_US >= check_us - LATE_US;
-    return !checks_in_time && view->dead < DEAD_TICKETS && !view->has_poller &&
+    bool has_lost_sharers =
+        view->holders.shared && server_key(world, view->server, hand->key, "fence") == NULL;
+    return !checks_in_time && view->dead < DEAD_TICKETS && !view->has_poller && !has_lost_sharers &&
            !awaits_brief_lease(world, view, fits_at);
 }
 

@@ -233,6 +233,20 @@ static bool misses_a_free_seat(struct world *world, bool excuse)
     return sleeps_for(world, 1000);
 }
 
+static bool follows_a_writer_that_left(struct world *world, bool excuse)
+{
+    waiter_begin(world, LONG_MS, 2)->limit = UNLIMITED;
+    share_add(world, HOLDER, LONG_MS);
+    lease_set(world, 0, "dl1-00000000000000000000000000000007", LONG_MS);
+    if (excuse) {
+        OBEY(world, 0, "DEL", "{lock0}:fence");
+    }
+
+    OBEY(world, 0, "ZREM", "{lock0}:queue", RIVAL " 1 g");
+    sleep_note_script(world, world->servers, 0);
+    return sleeps_for(world, 1000);
+}
+
 static bool has_a_slow_inbox(struct world *world, bool is_slow, int span_ms)
 {
     waiter_begin(world, LONG_MS, 1);
@@ -289,6 +303,7 @@ const struct trial idle_trials[] = {
     {follows_a_poller, "the ticket without an inbox that is ahead of it still has its waiter"},
     {follows_dead_tickets, "more dead tickets are ahead than a script skips"},
     {misses_a_free_seat, "it does not fit on the seat that has come free"},
+    {follows_a_writer_that_left, "an operator has deleted the list of the readers"},
     {misses_a_hint, "a fault has delayed the hint that it misses"},
     {misses_a_hint_and_its_check, "its check has not been due since a hint was lost"},
     {sleeps_after_a_grant, "it pauses because it could not confirm a grant in time"},
