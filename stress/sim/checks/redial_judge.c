@@ -37,6 +37,16 @@ static void outage_end_after(struct outage *outage, int64_t needed_us, int64_t a
     }
 }
 
+/* A silence counts from the request that has timed out. If a reply has come since, it answered an
+ * earlier request. */
+static int64_t silence_began_at(const struct world *world, const struct session *session)
+{
+    int64_t began_at = session->awaits_since > 0 ? session->awaits_since : session->read_at;
+    int64_t asked_at = world->now - DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * MS;
+    bool has_late_reply = session->sent_at > 0 && session->read_at > asked_at;
+    return has_late_reply ? least(began_at, asked_at) : began_at;
+}
+
 void redial_note_timeout(struct world *world, struct socket *socket)
 {
     struct outage *outage = outage_of(world, socket);
@@ -53,7 +63,7 @@ void redial_note_timeout(struct world *world, struct socket *socket)
         outage->unanswered_since = most(session->awaits_since, session->read_at);
     }
     if (outage->silent_since == 0) {
-        outage->silent_since = session->awaits_since > 0 ? session->awaits_since : session->read_at;
+        outage->silent_since = silence_began_at(world, session);
     }
 
     session->has_timed_out = true;

@@ -83,14 +83,21 @@ void split_note(struct world *world, int lock)
     }
 }
 
+/* Retries back off during a fault, so it can keep a waiter from asking for a second afterwards. */
+static bool may_back_off(const struct hand *hand, int server, int64_t since)
+{
+    int64_t ended_at = hand->client->hindered_until[server];
+    return ended_at > hand->sleeps[server].asked_at && ended_at + SECOND >= since;
+}
+
 /* A waiter that cannot ask, or misses a grant, keeps the other waiters from its part. */
 static bool has_hindered_waiter(struct world *world, int lock, int64_t since)
 {
     for (int i = 0; i < world->client_count * HANDS; i++) {
         const struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
         for (int j = 0; j < world->server_count && is_waiting(hand) && hand->key == lock; j++) {
-            bool has_fault =
-                is_hindered_on(hand, j, since) || may_miss_messages(hand->client, j, since);
+            bool has_fault = is_hindered_on(hand, j, since) || may_back_off(hand, j, since) ||
+                             may_miss_messages(hand->client, j, since);
             if (has_fault && !world->servers[j].gone) {
                 return true;
             }

@@ -364,6 +364,14 @@ static bool splits_without_a_line(struct world *world, bool excuse)
     return sleeps_for(world, 5000);
 }
 
+static bool splits_after_a_fault(struct world *world, bool excuse)
+{
+    hinder(world, 0, SERVERS - 1, world->now);
+    world->now += (excuse ? 900 : 1100) * MS;
+    split_begin(world, false);
+    return sleeps_for(world, 300);
+}
+
 static bool gives_way_late(struct world *world, bool excuse)
 {
     split_begin(world, false);
@@ -415,6 +423,7 @@ const struct trial quorum_idle_trials[] = {
     {cannot_ask_some_servers, "the free servers that it can ask are a minority"},
     {keeps_a_minority, "a holder has the majority while it keeps a minority"},
     {splits_without_a_line, "other data has replaced the queues that a majority needs"},
+    {splits_after_a_fault, "its retries still back off from a server that it needs"},
     {gives_way_late, "a split among waiters has lasted only a few rounds"},
     {gives_way_later_still, "it has often given way before, and so pauses for longer"},
     {overtakes_by_a_clock, "it overtakes by less than the servers' clocks differ"},

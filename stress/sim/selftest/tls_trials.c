@@ -224,6 +224,19 @@ static bool redials_three_times(struct world *world, bool excuse)
     return redials_after(world, excuse ? 10 : 9, 1);
 }
 
+/* The request that times out was sent a second before, and 800 ms before the last one. */
+static bool redials_after_a_late_reply(struct world *world, bool excuse)
+{
+    (void)redials_after(world, 2, 1);
+    world->now += 2 * SECOND;
+
+    struct socket *socket = dial(world);
+    socket->session.sent_at = socket->session.awaits_since = world->now - 200 * MS;
+    socket->session.read_at = excuse ? socket->session.sent_at : 0;
+    redial_note_timeout(world, socket);
+    return redials_after(world, 4, 1);
+}
+
 static bool redials_again_soon(struct world *world, bool excuse)
 {
     (void)redials_after(world, 2, 2);
@@ -256,6 +269,7 @@ const struct trial tls_trials[] = {
     {redials_at_once, "the server that it redials after a short silence has a replica"},
     {redials_a_lone_server, "the lone server that it redials was silent for 10 s"},
     {redials_three_times, "it tolerates a longer silence after each redial"},
+    {redials_after_a_late_reply, "its silence began with a request before the last reply"},
     {redials_again_soon, "a replica has left between its two quick redials"},
     {redials_six_times, "its sixth redial follows 30 s without a timeout"},
     {NULL, NULL},
