@@ -89,6 +89,28 @@ TEST(a_short_extend_does_not_count_without_the_replica)
     succeeds_when_the_replica_joins(crowd, call);
 }
 
+static void sentinel_warns(struct world *world)
+{
+    (void)world;
+    model_publish(sentinel(0)->model, "+try-failover", "master led host0 6379");
+}
+
+/* If WAIT fails just after a warning, the command is repeated, and finds the lock expired. */
+TEST(a_delayed_release_that_no_replica_confirms_is_not_lost)
+{
+    for (int warns_after = 0; warns_after < SETTLE; warns_after++) {
+        struct crowd *crowd = begin_careful();
+        struct call *call = crowd_take(crowd, CAREFUL, "k", &try_once);
+        world_load_scripts(crowd->world);
+        crowd_run(crowd, SETTLE);
+
+        world_switches(crowd->world)->replicas = 0;
+        world_at(crowd->world, warns_after, sentinel_warns);
+        assert_no(dlock_release_after(&call->lock, 1), &call->lock, DLOCK_UNREACHABLE);
+        crowd_close(crowd);
+    }
+}
+
 TEST(an_acquire_waits_for_the_release_of_its_leftover)
 {
     struct crowd *crowd = begin();
