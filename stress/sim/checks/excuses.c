@@ -117,6 +117,12 @@ int64_t hold_up_us(const struct client *client, int64_t since)
         lacks_sentinel = lacks_sentinel || client->hindered_until[i] >= since;
     }
 
+    for (int i = 0; i < client->world->socket_count; i++) {
+        const struct socket *socket = &client->world->sockets[i];
+        bool is_new = socket->client == client->number && socket->dialled_at + AWAITS_US >= since;
+        lacks_sentinel |= is_new && socket->server >= SENTINEL && socket->session.is_silenced;
+    }
+
     int64_t callback_us = client->dawdles_until >= since ? 3 * DAWDLE_STEP_US : 0;
     return callback_us + (lacks_sentinel ? AWAITS_US : 0);
 }

@@ -29,6 +29,14 @@ bool is_confirmed(struct world *world, const struct hand *hand, int64_t until)
            server_true_time(world, server, least(holder->ends_us, holders.ends_us)) >= until;
 }
 
+/* After a failover, the same ticket may be served again. That is no repair of the lost lock. */
+static bool is_granted_again(struct world *world, const struct hand *hand)
+{
+    uint64_t stored = fence_stored(world, &world->servers[hand->server], hand->key);
+    uint64_t known = dlock_fence(hand->lock);
+    return hand->struck && hand->limit == 1 && known != 0 && stored > known;
+}
+
 void judge_belief(struct world *world, struct hand *hand)
 {
     if (lock_valid_until(hand) <= world->now) {
@@ -38,7 +46,8 @@ void judge_belief(struct world *world, struct hand *hand)
         judge_majority(world, hand, lock_safe_until(hand));
     } else if (is_confirmed(world, hand,
                             lock_safe_until(hand))) { /* and no older reply is on its way */
-        if (hand->doing != ASKING && lock_state(hand->lock) == STATE_HELD) {
+        if (hand->doing != ASKING && lock_state(hand->lock) == STATE_HELD &&
+            !is_granted_again(world, hand)) {
             judge_repair_hand(hand);
         }
     } else if (!hand->struck) {

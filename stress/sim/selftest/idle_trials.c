@@ -281,6 +281,16 @@ static bool sleeps_after_a_grant(struct world *world, bool excuse)
     return sleeps_for(world, 100);
 }
 
+static bool awaits_a_sentinel(struct world *world, bool excuse)
+{
+    waiter_begin(world, LONG_MS, 1);
+    struct socket *socket = &world->sockets[net_connect(&world->clients[0], 0, false)];
+    socket->server = SENTINEL;
+    socket->session.is_silenced = excuse;
+    script_run(world, 0, 20);
+    return sleeps_for(world, 150);
+}
+
 static bool cannot_ask(struct world *world, bool excuse)
 {
     waiter_begin(world, LONG_MS, 1);
@@ -307,6 +317,7 @@ const struct trial idle_trials[] = {
     {misses_a_hint, "a fault has delayed the hint that it misses"},
     {misses_a_hint_and_its_check, "its check has not been due since a hint was lost"},
     {sleeps_after_a_grant, "it pauses because it could not confirm a grant in time"},
+    {awaits_a_sentinel, "it holds back its ask for a sentinel whose socket is silent"},
     {cannot_ask, "a fault since its last ask has kept it from the free lock"},
     {NULL, NULL},
 };
