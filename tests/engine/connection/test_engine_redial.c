@@ -241,26 +241,19 @@ TEST(a_slow_redial_that_then_works_for_three_seconds_ends_the_outage)
     service_end();
 }
 
-TEST(a_short_stay_at_a_replica_does_not_end_the_outage)
+/* It wakes as a replica, and is a master again before the pause between two dials is over. */
+TEST(no_lock_is_acquired_on_a_master_that_wakes_as_a_replica)
 {
-    service_begin(HAS_ONE);
-    ghost_hold(on(OLD), "k", AGES);
-    struct call *call = ask_for(0, POLLS);
-    hang(STALL);
-    assert_true(wakes_until_redial());
-    dlock_cancel(&call->lock);
-    hang(STALL);
+    for (int stall_ms = STALL; stall_ms < 2 * STALL; stall_ms += 100) {
+        service_begin(HAS_ONE);
+        struct call *call = ask_for(0, POLLS);
+        hang(stall_ms);
+        fail_over();
 
-    several_answer(OLD, DLOCKI_COMMAND_ROLE, "$10\r\nrole:slave\r\n");
-    several_continue(OLD);
-    run(SETTLE);
-    ask_for(0, POLLS);
-    run(6 * LATENCY);
-    assert_int_equal(several_seen(OLD, ASK), 1);
-
-    hang(STALL);
-    assert_false(wakes_until_redial());
-    service_end();
+        several_answer(OLD, DLOCKI_COMMAND_ROLE, "$10\r\nrole:slave\r\n");
+        assert_waits_at_new_master(call);
+        service_end();
+    }
 }
 
 TEST(a_proxy_that_hangs_up_on_info_is_asked_once_in_an_outage)
