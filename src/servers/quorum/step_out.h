@@ -178,12 +178,17 @@ static void dlocki_parts_pass_on(dlocki_quorum *quorum)
 }
 
 /* The last of a counted number of attempts decides the result, so the parts that have stepped out
- * ask once more. They ignore hints, and so skip any earlier attempt. */
+ * ask once more. They ignore hints, and so skip any earlier attempt.
+ *
+ * A step-out that is under way can end without a reply, and must not count as a refusal then. So
+ * its part asks afterwards, unless the reply says that the ticket was removed. */
 static void dlocki_parts_attempt(dlock_factory *factory, dlocki_quorum *quorum)
 {
     const dlocki_record *parent = quorum->parent;
     DLOCKI_EACH_PART (part, quorum) {
-        if (dlocki_part_has_left(part) && dlocki_last_attempt_is_due(parent, factory->now)) {
+        if (part->_phase == DLOCKI_PHASE_STEP_OUT) {
+            dlocki_feed_kind(factory, part, DLOCKI_EVENT_HINTED, NULL);
+        } else if (dlocki_part_has_left(part) && dlocki_last_attempt_is_due(parent, factory->now)) {
             dlocki_feed_kind(factory, part, DLOCKI_EVENT_TIME, NULL);
         }
     }

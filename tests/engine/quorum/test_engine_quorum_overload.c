@@ -369,6 +369,30 @@ TEST(a_quorums_step_out_that_times_out_counts_as_the_last_attempt)
     quorum_end();
 }
 
+/* The first timeout ends the connections, and with them the step-outs of all later callers. */
+TEST(a_quorums_step_out_that_is_cut_says_nothing_about_the_lock)
+{
+    for (int fails_open = 0; fails_open < 2; fails_open++) {
+        line_begin("...", FAR);
+        callers_come(LONG_LINE, 0, PATIENT);
+        struct call *calls = callers_come(
+            LONG_LINE, GAP,
+            WITH(.retry_count = 1, .retry_delay_ms = WAIT, .fail_open = fails_open != 0));
+        run(3 * FAR);
+        strike("sss");
+
+        run(WAIT + 2 * BOUND);
+        for (int i = 0; i < LONG_LINE; i++) {
+            assert_int_equal(calls[i].told, 1);
+            assert_int_equal(calls[i].answer, fails_open);
+            assert_code(&calls[i].lock, fails_open ? DLOCK_OK : DLOCK_UNREACHABLE);
+        }
+        strike("+++");
+        run(CHECK);
+        quorum_end();
+    }
+}
+
 int main(void)
 {
     return run_suite();
