@@ -243,12 +243,12 @@ static void ask_about_holder(struct look *look)
     }
 }
 
-static void note_failure(struct look *look, enum look_step step, int code)
+static void note_failure(struct look *look, enum look_step step, bool is_refused)
 {
     look->server++;
-    if (code == DLOCK_REFUSED && step == LOOK_NAMES) {
+    if (is_refused && step == LOOK_NAMES) {
         look->names_due_at = NEVER;
-    } else if (code == DLOCK_REFUSED) {
+    } else if (is_refused) {
         look->is_refused = true;
     }
 }
@@ -261,18 +261,19 @@ bool look_continue(struct look *look)
     }
 
     int code = dlock_why(&look->request)->code;
+    bool is_refused = code == DLOCK_REFUSED && !dlocki_tool_is_refused_for_now(&look->request);
     look->step = LOOK_IDLE;
     if (code != DLOCK_OK) {
         (void)words_take(look->factory);   /* they explain no later failure */
     }
 
     if (step == LOOK_EXPIRY) {
-        look->is_refused = code == DLOCK_REFUSED;
+        look->is_refused = is_refused;
         note_expiry(look, code == DLOCK_OK);
     } else if (step == LOOK_VALUE) {
         note_value(look, code == DLOCK_OK);
     } else if (code != DLOCK_OK) {
-        note_failure(look, step, code);
+        note_failure(look, step, is_refused);
     } else if (step == LOOK_NAMES) {
         note_names(look);
     } else {

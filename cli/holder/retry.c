@@ -56,6 +56,7 @@ static bool try_step(struct retry *retry, enum step step)
 static bool may_pass(const struct retry *retry)
 {
     return status_of(retry->settings, retry->why.code) == STATUS_NO_SERVER ||
+           dlocki_tool_is_refused_for_now(retry->lock) ||
            login_may_be_late(retry->factory, &retry->why);
 }
 
@@ -95,7 +96,7 @@ static int64_t gives_up_at(const struct retry *retry, enum step step, struct tri
     /* No job runs twice if a plain release fails, so it outlasts only maintenance, or a late token.
      * Its last try must end within that time. */
     bool is_plain_release = step == STEP_RELEASE && now >= retry->keep_until;
-    if (is_plain_release && retry->why.code != DLOCK_REFUSED) {
+    if (is_plain_release && !login_may_be_late(retry->factory, &retry->why)) {
         int64_t try_ms = now - tries.last_began;
         return earlier(tries.lease_ends, tries.began + MAINTENANCE_MS - CLOSE_MS - try_ms);
     }

@@ -35,7 +35,9 @@ static void on_done(dlock_lock *lock, bool answer, void *user)
     }
     pthread_mutex_unlock(&factory->mutex);
 
-    bool may_retry = !answer && dlock_why(lock)->code == DLOCK_UNREACHABLE && !factory->is_closing;
+    bool may_pass =
+        dlock_why(lock)->code == DLOCK_UNREACHABLE || dlocki_tool_is_refused_for_now(lock);
+    bool may_retry = !answer && may_pass && !factory->is_closing;
     if (!may_retry) {
         end(self);
         return;

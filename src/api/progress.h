@@ -12,6 +12,7 @@ static int dlocki_public_cause(int cause)
 {
     switch (cause) {
     case DLOCKI_CAUSE_NONE:
+    case DLOCKI_CAUSE_TLS_FOR_NOW:   /* as for any failed connection */
         return DLOCK_CAUSE_NONE;
     case DLOCKI_CAUSE_SCRIPTLESS:
         return DLOCK_CAUSE_NO_SCRIPTS;

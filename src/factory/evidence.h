@@ -14,10 +14,39 @@ static inline void dlocki_evidence_note(dlocki_link *link, int evidence)
 }
 
 /* Keeps the text too, for the calls that end in the pause after this connection. */
-static void dlocki_refusal_keep(dlocki_link *link, const dlock_error *why)
+static void dlocki_refusal_keep(dlocki_link *link, const dlock_error *why, int cause)
 {
     dlocki_evidence_note(link, DLOCKI_SAW_REFUSAL);
     link->refusal = *why;
+    link->refusal_cause = cause;
+}
+
+/* Is the link's latest evidence a refusal that ends no wait? */
+static bool dlocki_refuses_for_now(const dlocki_link *link)
+{
+    return link->evidence == DLOCKI_SAW_REFUSAL && link->refusal_cause == DLOCKI_CAUSE_TLS_FOR_NOW;
+}
+
+static bool dlocki_has_spoken(const dlocki_node *node)
+{
+    DLOCKI_EACH_LINK (link, node) {
+        if (link->spoke) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A gateway that restarts lacks its routes and certificates for a while. That looks like a mistake
+ * in the URL, unless the URL has worked: this link has had a reply, or another node of a cluster has
+ * served a lock. A sentinel's reply or a redirection says nothing about the master's TLS. */
+static bool dlocki_tls_may_recover(const dlocki_link *link)
+{
+    bool has_worked = link->spoke;
+    DLOCKI_EACH_NODE (node, link->node->factory) {
+        has_worked = has_worked || (node->has_served && node->url == link->node->url);
+    }
+    return has_worked && link->connection.peer_may_be_at_fault;
 }
 
 /* After this time without a reply, a server counts as silent. */

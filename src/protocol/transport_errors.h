@@ -5,8 +5,9 @@
  * An alert that is not listed is a refusal, because a peer that sends one is alive. An errno that
  * is not listed is an outage, because systems have many more for a broken network.
  *
- * An alert that is a refusal gives the code REFUSED. An errno never does, so waits go on: a server
- * that restarts sets the rights of its unix socket a moment after it creates the socket. */
+ * An alert that is a refusal gives the code REFUSED, and dlocki_tls_may_recover says whether it ends
+ * a wait. An errno never gives that code, so waits go on: a server that restarts sets the rights of
+ * its unix socket a moment after it creates the socket. */
 #pragma once
 #include "base/config.h"
 #include "base/kernel.h"
@@ -132,6 +133,11 @@ static dlocki_transport_error dlocki_transport_error_of(int source, int number)
     const dlocki_transport_error unlisted = {
         source, number, source == DLOCKI_ALERT ? DLOCKI_IS_REFUSAL : DLOCKI_IS_OUTAGE, NULL};
     return unlisted;
+}
+
+static inline bool dlocki_alert_blames_client(int alert)
+{
+    return dlocki_transport_error_of(DLOCKI_ALERT, alert).says == dlocki_says_certificate;
 }
 
 static bool dlocki_errno_is_refusal(int os_errno, bool is_unix)

@@ -147,7 +147,7 @@ static bool dlocki_guides_are_silent(const dlocki_record *lock)
     const dlock_factory *factory = lock->_factory;
     int silent = 0;
     DLOCKI_EACH_NODE (node, factory) {
-        if (node->spoke) {
+        if (dlocki_has_spoken(node)) {
             return false;
         }
         silent += dlocki_shows_outage(dlocki_evidence_since(&node->link, lock->_began_at)) ||

@@ -129,6 +129,8 @@ static long dlocki_tls_result(dlocki_link *link, int done, int wants, bool *want
     }
     if (link->connection.tls_says != NULL) {
         link->connection.has_alert = dlocki_is_alert(reason);
+        link->connection.peer_may_be_at_fault =
+            !dlocki_is_alert(reason) || !dlocki_alert_blames_client(reason - SSL_AD_REASON_OFFSET);
         return -EPROTO;
     }
     return error == SSL_ERROR_ZERO_RETURN || link->tls_ended || link->tls_errno != 0

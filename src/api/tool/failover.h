@@ -3,6 +3,7 @@
 #include "tool.h"
 #include "servers/sentinel/sentinel.h"
 #include "api/handles.h"
+#include "api/progress.h"
 
 /* Until a sentinel that has warned votes again, its failover may be one after a crash. */
 DLOCK_DEF bool dlocki_tool_is_paused(const dlock_factory *factory)
@@ -42,6 +43,11 @@ DLOCK_DEF void dlocki_tool_renew(dlock_lock *lock)
 DLOCK_DEF bool dlocki_tool_is_failing_over(const dlock_factory *factory, int cause)
 {
     return cause == DLOCK_CAUSE_FAILOVER || factory->node.pause.planned_until != 0;
+}
+
+DLOCK_DEF bool dlocki_tool_is_refused_for_now(const dlock_lock *lock)
+{
+    return dlocki_is_for_now(dlock_why(lock), dlocki_result_cause(lock));
 }
 
 DLOCK_DEF bool dlocki_tool_saw_delay(const dlock_factory *factory)

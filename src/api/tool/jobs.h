@@ -4,6 +4,7 @@
 #include "api/inspect.h"
 #include "api/once.h"
 #include "api/questions.h"
+#include "api/tool/failover.h"
 #include "api/tool/takeover.h"
 
 /* A query that runs a script on its key's server. */
@@ -59,6 +60,9 @@ DLOCK_DEF bool dlocki_tool_settle_job(dlock_factory *factory, const char *key,
         dlocki_tool_take_over(factory, &lock, key, &options, former, 0, options.expiry_ms) &&
         dlocki_once(&lock, DLOCKI_JOB_SETTLE, id, remember_ms) == 0;
     *error = *dlock_why(&lock);
+    if (dlocki_tool_is_refused_for_now(&lock)) {   /* the caller has no handle to ask */
+        error->code = DLOCK_UNREACHABLE;
+    }
     dlock_forget(&lock);
 
     if (error->code == DLOCK_LOST) {

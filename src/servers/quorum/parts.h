@@ -209,10 +209,23 @@ typedef struct dlocki_tally {
     int prompt;                /* of these, the server has not failed, or may be back     */
     int failed;
     int refused;               /* of the failed ones                                      */
+    int refused_for_now;       /* of these, the refusal ends no wait                      */
     int unusable;              /* of the failed ones, those that have found no outage     */
     int leftovers;             /* of these, the lock may be held by our earlier owner     */
     const dlocki_record *example;   /* one that failed                                    */
 } dlocki_tally;
+
+/* An error quotes the part whose failure is most likely to last. `chosen` may be NULL. */
+static const dlocki_record *dlocki_failure_choose(const dlocki_record *chosen,
+                                                  const dlocki_record *part)
+{
+    if (chosen == NULL) {
+        return part;
+    }
+
+    bool may_pass_sooner = dlocki_is_refused_for_now(part) && chosen->_why.code == DLOCK_REFUSED;
+    return part->_why.code == DLOCK_REFUSED && !may_pass_sooner ? part : chosen;
+}
 
 static void dlocki_tally_add(dlocki_tally *tally, const dlocki_record *part, bool open, bool yes)
 {
@@ -228,9 +241,10 @@ static void dlocki_tally_add(dlocki_tally *tally, const dlocki_record *part, boo
     } else {
         tally->failed++;
         tally->refused += code == DLOCK_REFUSED;
+        tally->refused_for_now += dlocki_is_refused_for_now(part);
         tally->unusable += code != DLOCK_UNREACHABLE || !dlocki_shows_outage(part->_evidence);
         tally->leftovers += dlocki_origin_of(part).cause == DLOCKI_CAUSE_LEFTOVER;
-        tally->example = tally->example == NULL || code == DLOCK_REFUSED ? part : tally->example;
+        tally->example = dlocki_failure_choose(tally->example, part);
     }
 }
 
@@ -332,6 +346,11 @@ static bool dlocki_is_refused(const dlock_factory *factory, const dlocki_tally *
     return tally->refused > factory->node_count - factory->quorums->need;
 }
 
+static bool dlocki_stays_refused(const dlock_factory *factory, const dlocki_tally *tally)
+{
+    return tally->refused - tally->refused_for_now > factory->node_count - factory->quorums->need;
+}
+
 /* fail_open does not apply if a majority has replied, or if any server says that the lock is
  * held. */
 static bool dlocki_is_heard(const dlock_factory *factory, const dlocki_tally *tally)
@@ -365,20 +384,24 @@ static void dlocki_parent_fail(dlock_factory *factory, dlocki_record *parent,
     dlocki_verdict verdict = DLOCK_INIT;
     dlocki_event in = DLOCK_INIT;
     dlock_error why;
-    verdict.kind = dlocki_is_refused(factory, tally) ? DLOCKI_VERDICT_REFUSED
-                   : heard                           ? DLOCKI_VERDICT_DOUBT
-                                                     : DLOCKI_VERDICT_LATER;
+    verdict.kind = dlocki_stays_refused(factory, tally) ? DLOCKI_VERDICT_REFUSED
+                   : heard                              ? DLOCKI_VERDICT_DOUBT
+                                                        : DLOCKI_VERDICT_LATER;
     dlocki_say_no_majority(factory, &why, tally);
     if (verdict.kind == DLOCKI_VERDICT_REFUSED && part->_phase == DLOCKI_PHASE_OWED &&
         factory->login != NULL) {   /* as on one server, the release can be repeated */
         verdict.kind = DLOCKI_VERDICT_DOUBT;
-        why.code = DLOCK_REFUSED;
     }
     why.node = part->_why.node;
     in.why = &why;
     in.evidence = heard ? DLOCKI_SAW_ANSWER : DLOCKI_SAW_NOT_READY;
     in.origin = dlocki_origin_of(part);
     in.origin.quotes_stranger = in.origin.quotes_stranger || part->_home->stranger.is_there;
+    if (dlocki_is_refused(factory, tally)) {
+        why.code = DLOCK_REFUSED;
+        in.origin.cause =
+            dlocki_stays_refused(factory, tally) ? in.origin.cause : DLOCKI_CAUSE_TLS_FOR_NOW;
+    }
     in.verdict = parent->_phase != DLOCKI_PHASE_REST ? &verdict : NULL;
     in.kind = in.verdict != NULL ? DLOCKI_EVENT_REPLIED : DLOCKI_EVENT_REFUSED;
     dlocki_feed(factory, parent, &in);
