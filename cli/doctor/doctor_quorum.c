@@ -33,6 +33,13 @@ static bool check_vote(struct report *report, struct value ids[QUORUM_MAX], int 
             return false;
         }
     }
+    if (abstain_s > 0 && uptime < 0) {
+        say(report, LEVEL_WARNING, "vote",
+            "its clock was set back, so its uptime is %lld s, and it abstains until that exceeds "
+            "%lld s (abstain_ms): wait, or restart it",
+            uptime, abstain_s);
+        return false;
+    }
     if (abstain_s > 0 && uptime <= abstain_s) {
         say(report, LEVEL_WARNING, "vote",
             "started %lld s ago, and abstains for %lld s (abstain_ms)", uptime, abstain_s);

@@ -29,6 +29,19 @@ static inline int info_modes(const char *text)
     return modes;
 }
 
+/* A clock that was set back gives a negative uptime. */
+static inline void info_uptime_check(const dlocki_peer *peer, struct fuzz_input field)
+{
+    const bool has_minus = field.left > 0 && *field.at == '-';
+    if (has_minus) {
+        (void)fuzz_byte(&field);
+    }
+
+    const int64_t seconds = expected_number(field, has_minus ? INT64_C(1) << 40 : INT32_MAX);
+    FUZZ_CHECK(peer->has_uptime == (seconds >= 0));
+    FUZZ_CHECK(peer->uptime == (seconds < 0 ? 0 : has_minus ? -seconds : seconds));
+}
+
 static inline void info_try(const char *text)
 {
     const dlocki_peer peer = dlocki_peer_read(text);
@@ -36,7 +49,7 @@ static inline void info_try(const char *text)
     const int modes = info_modes(text);
     FUZZ_CHECK(modes == 0 ? peer.mode == 0 : (peer.mode & modes) != 0);
     FUZZ_CHECK(peer.is_replica == (strstr(text, "role:slave") != NULL));
-    FUZZ_CHECK(peer.uptime == expected_number(info_field(text, "uptime_in_seconds:"), INT32_MAX));
+    info_uptime_check(&peer, info_field(text, "uptime_in_seconds:"));
 
     const struct fuzz_input id = info_field(text, "run_id:");
     FUZZ_CHECK(peer.run_id == (id.left >= 16 ? (const char *)id.at : NULL));

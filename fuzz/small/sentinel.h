@@ -95,7 +95,7 @@ static inline bool sentinel_vote_check(dlocki_sentinel *sentinel)
 static inline void sentinel_stranger_check(const dlocki_node *node)
 {
     dlocki_peer peer = {.run_id = DICE_WORD(NULL, "0123456789abcdef", "fedcba9876543210")};
-    peer.uptime = dice(4);
+    peer.uptime = DICE_NUMBER(-(INT64_C(1) << 40), -3, 0, 1, 2, 3, 3);
     const bool has_other_id = peer.run_id != NULL && peer.run_id[0] == 'f';
     FUZZ_CHECK(dlocki_master_is_other(node, &peer, "") == (has_other_id && peer.uptime == 3));
 }

@@ -3,8 +3,8 @@
 #
 #     sh tests/cli/quorum/test_command_quorum.sh build/debug/dlock
 #
-# Needs redis-server, redis-cli, openssl, and the program nodes next to dlock; uses only its own
-# servers.
+# Needs redis-server, redis-cli, openssl, python3, and the program nodes next to dlock; uses only
+# its own servers.
 # shellcheck disable=SC2016 # many strings are for eval
 set -u
 
@@ -74,6 +74,16 @@ check 'doctor: they do not count yet' eval 'finds_at 1 warning vote && finds pro
 run 120 "$dlock" doctor -u "$DLOCK_URL unix://:hunter2@$(socket_of 1)"
 check 'doctor: one server twice' finds problem 'vote .*URLs 2 and 6'
 check 'doctor: an even number' finds warning 'quorum  *6 servers'
+
+info=$(printf 'run_id:%040d\r\nuptime_in_seconds:-7200' 0)
+printf 'INFO $%d\r\n%s\r\n' "${#info}" "$info" >"$work/rules"
+python3 tests/cli/connection/front.py "$work/front" "$socket" "$work/rules" &
+children="$children $!"
+until_true 30 [ -S "$work/front" ]
+run 120 "$dlock" doctor -u "$work/front?abstain_ms=30000 $work/none"
+check 'doctor: a clock that was set back' finds warning 'vote .*clock was set back.* -7200'
+run 120 "$dlock" doctor -u "$work/front?abstain_ms=0 $work/none"
+check 'doctor: that server counts with abstain_ms=0' finds problem 'quorum  *1 of 2'
 
 ask 0 acl setuser default -info >/dev/null
 order kill 1

@@ -244,6 +244,53 @@ TEST(the_uptime_is_rounded_down)
     quorum_end();
 }
 
+/* The clocks of all servers were ahead by this much at their start, and have been set right. */
+static void begin_with_negative_uptime(int64_t seconds, int64_t abstain_ms)
+{
+    quorum_begin("yyy", 0);
+    dismiss_judge();
+    for (int i = 0; i < 3; i++) {
+        world_switches(on(i))->started_us += seconds * 1000000;
+    }
+    join(NULL, &(dlock_config){.abstain_ms = abstain_ms});
+}
+
+static const int64_t clock_steps[] = {1, 7200, INT32_MAX, INT64_C(200) * 365 * 86400};
+
+TEST(a_negative_uptime_does_not_matter_without_abstaining)
+{
+    for (size_t i = 0; i < COUNT(clock_steps); i++) {
+        begin_with_negative_uptime(clock_steps[i], DLOCK_NO_ABSTAIN);
+        holder_in(0, ONCE);
+        quorum_end();
+    }
+}
+
+TEST(a_server_with_a_negative_uptime_abstains_and_its_clock_is_blamed)
+{
+    for (size_t i = 0; i < COUNT(clock_steps); i++) {
+        begin_with_negative_uptime(clock_steps[i], 0);
+        struct call *call = ask_for(0, ONCE);
+        assert_fails(SETTLE, call, DLOCK_UNREACHABLE);
+
+        char rest[64];
+        (void)snprintf(rest, sizeof rest, "abstains for %lld s more (abstain_ms).",
+                       (long long)clock_steps[i] + (ABSTAIN + UPTIME_STEP) / 1000);
+        assert_mentions(dlock_why(&call->lock)->text, "clock was set back");
+        assert_mentions(dlock_why(&call->lock)->text, rest);
+        quorum_end();
+    }
+}
+
+TEST(a_wait_outlasts_a_negative_uptime)
+{
+    begin_with_negative_uptime(5, 0);
+    struct call *call = ask_for(0, PATIENT);
+    assert_succeeds(5000 + ABSTAIN + UPTIME_STEP + RECONNECT, call);
+    assert_true(call->told_at >= WORLD_START + 5000 + ABSTAIN);
+    quorum_end();
+}
+
 TEST(a_restarted_minority_stores_nothing_and_is_not_flooded)
 {
     dlock_factory *factory = quorum_begin("yy...", 1);
@@ -334,7 +381,7 @@ TEST(a_server_that_hides_its_uptime_does_not_count)
         "$0\r\n\r\n",
         "$-1\r\n",
         ":86400\r\n",
-        "$69\r\nrun_id:ffffffffffffffffffffffffffffffffffffffff\r\nuptime_in_seconds:-9\r\n",
+        "$69\r\nrun_id:ffffffffffffffffffffffffffffffffffffffff\r\nuptime_in_seconds:-x\r\n",
         "$18\r\nuptime_in_seconds:\r\n"};
     for (size_t i = 0; i < COUNT(replies); i++) {
         quorum_begin("..", 1);
