@@ -95,10 +95,46 @@ static inline void slip_name_check(void)
     DRAFT_CHECK(&draft, (strstr(error.text, "The option is") != NULL) == is_named);
 }
 
+/* A password has signs that are not encoded. Each later piece has a 'Q', which no text may show. */
+static inline void slip_split_check(void)
+{
+    static const char *const forms[][2] = {
+        {"redis://h?password=p", "&"},
+        {"unix:///s?auth=", "&"},
+        {"redis+sentinel://h/m?sentinel_password=p", "&"},
+        {"sentinel://g;sentinel://h?master_name=m&password=p", "&"},
+        {"h,password=p", ","},
+    };
+    const char *const *form = DICE_AMONG(forms);
+    struct draft draft = {0};
+    draft_add(&draft, "%s", form[0]);
+    for (int pieces = 1 + dice(3); pieces > 0; pieces--) {
+        draft_add(&draft, "%s", form[1]);
+        if (dice_one_in(4)) {
+            draft_add(&draft, "%s%s", DICE_WORD("", "user", "user=", "max=1"), form[1]);
+        }
+        draft_add(&draft, "%sQ", DICE_WORD("", "$", "max", "lib_", "ssl", "timeout", "socket_"));
+        draft_add(&draft, "%s", DICE_WORD("", "x", "9", "timeout", "_timeout", ";pool", "/1"));
+        draft_add(&draft, "%s", DICE_WORD("", "=", "==", "=5", "=true", "=Q", "=Q?db=1"));
+    }
+
+    const bool has_timeout = dice_one_in(2);
+    draft_add(&draft, has_timeout ? "%ssocket_timeout=5" : "%s", form[1]);
+
+    dlocki_url url = {0};
+    dlock_error error = {0};
+    if (dlocki_url_parse(draft.text, &url, &error)) {
+        dlocki_ignored_timeout_explain(&url, false, &error);
+        DRAFT_CHECK(&draft, strchr(url.ignored, 'Q') == NULL);
+        DRAFT_CHECK(&draft, (strstr(error.text, "socket_timeout") != NULL) == has_timeout);
+    }
+    DRAFT_CHECK(&draft, strchr(error.text, 'Q') == NULL);
+}
+
 static inline void slip_case(void)
 {
-    if (dice_one_in(8)) {
-        slip_name_check();
+    if (dice_one_in(4)) {
+        (dice_one_in(2) ? slip_name_check : slip_split_check)();
         return;
     }
 

@@ -278,6 +278,7 @@ static bool dlocki_cli_read(dlocki_part text, dlocki_url *url, dlock_error *erro
     for (int flag = 0; flag < DLOCKI_FLAGS; flag++) {
         const char *option = dlocki_flags[flag].option;
         bool is_given = option != NULL && values[flag].from != NULL;
+        url->follows_password = false;   /* these names are dlock's own */
         if (is_given && !dlocki_url_option(url, dlocki_part_of(option), values[flag], error)) {
             return false;
         }

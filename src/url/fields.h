@@ -108,14 +108,11 @@ static size_t dlocki_secret_length(const char *secret)
 }
 
 /* May a text quote this name of an option? A password can be anywhere by mistake, and often has
- * digits. One that has the separator of options is split, and its rest looks like the next option:
- * that name must also be written like words. */
-static bool dlocki_name_is_plain(const dlocki_url *url, dlocki_part name)
+ * digits. */
+static bool dlocki_name_is_plain(dlocki_part name)
 {
     for (const char *c = name.from; c < name.to; c++) {
-        bool shouts = c > name.from && *c != dlocki_lower(*c) && c[-1] != dlocki_lower(c[-1]);
-        bool is_digit = *c >= '0' && *c <= '9';
-        if (is_digit || (shouts && url->follows_password)) {
+        if (*c >= '0' && *c <= '9') {
             return false;
         }
     }
@@ -123,13 +120,10 @@ static bool dlocki_name_is_plain(const dlocki_url *url, dlocki_part name)
     return dlocki_length(name) <= 40 && dlocki_skip(name, "_-.$[]") == name.to;
 }
 
-/* Notes an option that has no effect, for the command. Returns true. */
+/* Notes an option that has no effect, for texts to quote. So `name` must be no secret: see
+ * dlocki_ignored_name. Returns true. */
 static bool dlocki_url_ignore(dlocki_url *url, dlocki_part name)
 {
-    if (url->follows_password && !dlocki_name_is_plain(url, name)) {
-        name = dlocki_part_of("(the one after the password)");
-    }
-
     size_t used = strlen(url->ignored);
     (void)snprintf(url->ignored + used, sizeof url->ignored - used, "%s%.*s", used > 0 ? ", " : "",
                    (int)dlocki_length(name), name.from);
@@ -141,7 +135,7 @@ static bool dlocki_url_ignore(dlocki_url *url, dlocki_part name)
 static bool dlocki_url_refuse(const dlocki_url *url, dlocki_part name, bool has_value,
                               const char *text, dlock_error *error)
 {
-    bool names = has_value && !url->follows_password && dlocki_name_is_plain(url, name);
+    bool names = has_value && !url->follows_password && dlocki_name_is_plain(name);
     if (!names) {
         return dlocki_say_argument(error, text);
     }

@@ -4,6 +4,7 @@
 #include "base/errors.h"
 #include "base/scan.h"
 #include "url/fields.h"
+#include "url/slips.h"
 #include "url/hosts.h"
 #include "url/settings.h"
 #include "url/address_map.h"
@@ -136,7 +137,11 @@ static bool dlocki_dotnet_option(dlocki_url *url, dlocki_part name, dlocki_part 
     if (known.from != NULL) {
         return dlocki_url_option(url, known, value, error);
     }
-    return dlocki_appended_check(url, name, value, error) && dlocki_url_ignore(url, name);
+
+    /* Any text may follow a '$'. The other names are from dlock's own list. */
+    const dlocki_part shown =
+        dlocki_begins(name, "$") ? dlocki_ignored_name(url, name, value) : name;
+    return dlocki_appended_check(url, name, value, error) && dlocki_url_ignore(url, shown);
 }
 
 /* The value of an option; `from` is NULL if it is not given. */

@@ -300,6 +300,9 @@ static bool dlocki_url_user(dlocki_url *url, dlocki_part *text, dlock_error *err
     user = dlocki_part_next(&secret, ':');
     url->has_password = user.to < end;
     text->from = end + 1;
+
+    /* Only a socket can have a second "@/". The text ahead of it may be the password's rest. */
+    url->may_be_swapped = url->follows_password = dlocki_contains(*text, "@/");
     return dlocki_url_secret(url, user, url->username, &url->username_length, error) &&
            dlocki_url_secret(url, secret, url->password, &url->password_length, error);
 }

@@ -5,6 +5,7 @@
 #include "base/errors.h"
 #include "base/scan.h"
 #include "url/fields.h"
+#include "url/slips.h"
 #include "url/hosts.h"
 #include "url/settings.h"
 #include "url/address_map.h"
@@ -177,7 +178,7 @@ static bool dlocki_option_apply(dlocki_url *url, const struct dlocki_option *opt
     case DLOCKI_OPTION_SENTINEL_PASSWORD:
         return dlocki_url_text(url, option, value, url->sentinel_password, error);
     case DLOCKI_OPTION_IGNORED:
-        return dlocki_url_ignore(url, name);
+        return dlocki_url_ignore(url, dlocki_ignored_name(url, name, value));
     case DLOCKI_OPTION_UNKNOWN:   /* without a value it may be a password in base64 */
         return name.from == value.to ||
                dlocki_url_refuse(url, name, dlocki_skip(value, "_-./[") > value.from,
@@ -340,9 +341,9 @@ static bool dlocki_url_option(dlocki_url *url, dlocki_part name, dlocki_part val
         (void)dlocki_hidden_option_check(url, name, value, error);
     }
 
-    if (option->meaning != DLOCKI_OPTION_IGNORED && name.from != name.to) {
-        url->follows_password = is_password;
-    }
+    /* A password may be split into many pieces. Only a whole option of dlock shows its end. */
+    bool ends_password = option->meaning != DLOCKI_OPTION_IGNORED && dlocki_has_value(value);
+    url->follows_password = is_password || (url->follows_password && !ends_password);
     return is_valid;
 }
 

@@ -107,7 +107,7 @@ static dlocki_part dlocki_ignored_timeout(const dlocki_url *url, bool is_for_con
         const dlocki_part name = dlocki_unpadded(dlocki_part_next(&rest, ','));
         bool is_flag = dlocki_length(name) == 2 && dlocki_begins(name, "-t");
         bool is_timeout = dlocki_among("*timeout", name) && !dlocki_among("*retr idle pool", name);
-        if (!(is_flag || is_timeout) || !dlocki_name_is_plain(url, name)) {
+        if (!(is_flag || is_timeout) || !dlocki_name_is_plain(name)) {
             continue;
         }
 

@@ -52,7 +52,8 @@ static bool dlocki_host_may_be_secret(dlocki_part host)
 static const char *dlocki_place_shown(const dlocki_url *url, const dlocki_place *place)
 {
     if (place->is_unix) {
-        return dlocki_path_may_be_secret(place->host) ? dlocki_not_shown : place->host;
+        bool is_hidden = url->may_be_swapped || dlocki_path_may_be_secret(place->host);
+        return is_hidden ? dlocki_not_shown : place->host;
     }
 
     bool is_typed = false;
@@ -67,6 +68,60 @@ static const char *dlocki_place_shown(const dlocki_url *url, const dlocki_place 
 static const char *dlocki_master_shown(const dlocki_url *url)
 {
     return dlocki_path_may_be_secret(url->master) ? dlocki_not_shown : url->master;
+}
+
+/* --- a password with a '&' that is not encoded, or with a comma in a connection string. Its rest
+ * looks like further options. */
+
+/* The words in the names of other clients' common options. They only decide what a text quotes. */
+static const char dlocki_option_words[] =
+    "abort active admin age alias alive allow application async attempts auto backoff blocking "
+    "buffer charset check class client cmd command commands conn connect connection connections "
+    "conns context count decode delay dial disable enable enabled encoding error errors exception "
+    "exceptions fail family fifo health id identity idle ignore interval keep lazy lib lifetime "
+    "limit max millis min ms name no offline on open operation options per persistent ping "
+    "pipelining pool protocol queue read ready receive reconnect recv request response responses "
+    "retries retry rw sec seconds send size so socket sync tcp time timeout total type version "
+    "wait weight write";
+
+/* Can a plain name be divided into those words? */
+static bool dlocki_is_made_of_words(dlocki_part name)
+{
+    uint64_t ends = 1;   /* bit n: the first n bytes are whole words */
+    for (dlocki_part rest = name; rest.from < rest.to; rest.from++) {
+        const char *word = (ends >> (rest.from - name.from) & 1) != 0 ? dlocki_option_words : "";
+        for (; *word != 0; word += strspn(word, " ")) {
+            const char *end = dlocki_match(rest, word);
+            ends |= end != NULL ? UINT64_C(1) << (end - name.from) : 0;
+            word += strcspn(word, " ");
+        }
+    }
+    return (ends >> dlocki_length(name) & 1) != 0;
+}
+
+/* The padding of base64 is no value. */
+static bool dlocki_has_value(dlocki_part value)
+{
+    return value.from < value.to && *value.from != '=';
+}
+
+/* What texts call another client's option. After a password, it must be unmistakable: a name of
+ * known words, and a value. A single word also needs a value that is a number or a switch. */
+static dlocki_part dlocki_ignored_name(const dlocki_url *url, dlocki_part name, dlocki_part value)
+{
+    if (!url->follows_password) {
+        return name;
+    }
+
+    bool is_known = dlocki_name_is_plain(name) && dlocki_is_made_of_words(name);
+    if (is_known && dlocki_has_value(value)) {
+        bool is_number = *value.from >= '0' && *value.from <= '9';
+        bool is_switch = dlocki_among("true false", value);
+        if (is_number || is_switch || !dlocki_among(dlocki_option_words, name)) {
+            return name;
+        }
+    }
+    return dlocki_part_of("(one after the password)");
 }
 
 /* --- the login and the server in each other's place */

@@ -178,6 +178,10 @@ static const char *const refusals[][2] = {
     {"h?password=a&CRET=x", "unknown"},
     {"h?password=a&pool=1&&seCRET=x", "unknown"},
     {"h?password=a&sslCRET=x", "TLS option"},
+    {"h?password=a&user&seCRET=x", "unknown"},
+    {"h?password=a&user==&seCRET=x", "unknown"},
+    {"unix://:a@/b?seCRET=x@/s", "unknown"},
+    {"redis-cli -h h -a S3CRET --tls --insecure", "\"insecure\""},
     {"redis+sentinel://h/m?sentinel_password=a&CRET=x", "unknown"},
     {"h?CRET==", "unknown"},
     {"h,password=a,CRET=x", "unknown"},
@@ -284,7 +288,7 @@ TEST(options_without_effect_are_noted)
         {"h?connect_timeout_ms=5s&client_name=a%20b", "connect_timeout_ms, client_name"},
         {"h?abstain_ms=5", "abstain_ms"},
         {"h,password=p,abortConnect=False,tieBreaker=", "abortConnect, tieBreaker"},
-        {"h?password=a&maxCRET=b", "(the one after the password)"},
+        {"h?password=a&maxCRET=b", "(one after the password)"},
         {"redis-cli -h h --raw -t 5", "--raw, -t"},
     };
     for (size_t i = 0; i < COUNT(forms); i++) {
@@ -292,6 +296,84 @@ TEST(options_without_effect_are_noted)
         assert_string_equal(factory->url.ignored, forms[i][1]);
         dlock_close(factory);
     }
+}
+
+/* What -v and doctor list, and then the hint in the error about a late server. */
+static const char *texts_about_ignored(const char *url)
+{
+    static char texts[1024];
+    dlock_factory *factory = open_factory(url, NULL);
+    dlock_error why = DLOCK_INIT;
+    dlocki_ignored_timeout_explain(&factory->url, false, &why);
+    (void)snprintf(texts, sizeof texts, "%s|%s", factory->url.ignored, why.text);
+    dlock_close(factory);
+    return texts;
+}
+
+TEST(the_rest_of_a_split_password_is_not_named)
+{
+    static const char *const urls[][2] = {
+        {"h?password=tea&biscuittimeout", "biscuit"},
+        {"h?password=tea&biscuit_timeout=5", "biscuit"},
+        {"h?password=tea&timeoutBiscuit=5", "Biscuit"},
+        {"h?password=tea&timeout", "timeout"},
+        {"h?password=tea&pool=party", "pool"},
+        {"h?password=tea&keepalive", "alive"},
+        {"h?password=tea&keepalive==", "alive"},
+        {"h?pass=life&liberty=", "liberty"},
+        {"h?auth=life&liberty=death", "liberty"},
+        {"h?password=&liberty", "liberty"},
+        {"h?password=a&&max=1&liberty", "liberty"},
+        {"h?password=a&user&liberty", "liberty"},
+        {"h?password=a&Maxine&db=1", "Maxine"},
+        {"redis+sentinel://h/m?sentinel_password=a&liberty", "liberty"},
+        {"sentinel://a;sentinel://b?master_name=m&password=a&liberty", "liberty"},
+        {"h,password=a,Maxine=,abortConnect=false", "Maxine"},
+        {"h,password=a,$ecret=1", "ecret"},
+        {"h,serviceName=m,sentinelPassword=a,teatimeout=5", "tea"},
+        {"redis-cli -u 'redis://h?password=a&liberty'", "liberty"},
+        {"redis://a redis://b?password=a&teatimeout=5", "tea"},
+        {"unix://:a@/b?liberty=@/s", "liberty"},
+    };
+    for (size_t i = 0; i < COUNT(urls); i++) {
+        const char *texts = texts_about_ignored(urls[i][0]);
+        if (strstr(texts, urls[i][1]) != NULL || strstr(texts, "after the password") == NULL) {
+            fail_msg("%s: %s", urls[i][0], texts);
+        }
+    }
+}
+
+TEST(a_real_option_after_a_password_is_named)
+{
+    static const char *const urls[][2] = {
+        {"h?password=p&socket_timeout=5", "URL's socket_timeout is"},
+        {"h?password=p&socket_connect_timeout=None", "URL's socket_connect_timeout is"},
+        {"h?password=p&liberty&timeout=5s", "URL's timeout is"},
+        {"h?password=p&command_timeout_ms=5s", "URL's command_timeout_ms is"},
+        {"h?password=p&connection_pool_size=5&lazy=true", "connection_pool_size, lazy|"},
+        {"h?password=p&health_check_interval=5&protocol=3", "health_check_interval, protocol|"},
+        {"h?password=p&db=1&comand_timeout_ms=5", "URL's comand_timeout_ms is"},
+        {"redis://:p@h?comand_timeout_ms=5", "URL's comand_timeout_ms is"},
+        {"unix://:p@/s?comand_timeout_ms=5", "URL's comand_timeout_ms is"},
+        {"redis://a?password=p redis://b?comand_timeout_ms=5", "URL's comand_timeout_ms is"},
+        {"h,password=p,allowAdmin=true,synctimeout=9", "allowAdmin, synctimeout|"},
+        {"redis-cli -h h -a p --no-auth-warning -t 5", "--no-auth-warning, -t|"},
+    };
+    for (size_t i = 0; i < COUNT(urls); i++) {
+        const char *texts = texts_about_ignored(urls[i][0]);
+        if (strstr(texts, urls[i][1]) == NULL) {
+            fail_msg("%s: %s", urls[i][0], texts);
+        }
+    }
+}
+
+TEST(a_socket_that_may_be_the_rest_of_a_password_is_not_shown)
+{
+    assert_true(parse("unix://:a@/b?max@/s", NULL));
+    assert_string_equal(dlocki_place_shown(&parsed, parsed.places), dlocki_not_shown);
+
+    assert_true(parse("unix://:a@/b?max", NULL));
+    assert_string_equal(dlocki_place_shown(&parsed, parsed.places), "/b");
 }
 
 TEST(an_ignored_timeout_is_found_in_each_form)
