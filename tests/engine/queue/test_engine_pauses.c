@@ -69,6 +69,51 @@ TEST(the_pause_follows_the_options_the_place_and_the_holder)
     }
 }
 
+/* The undo frees the lock, and the waiter has no ticket, so only its own timer can wake it. */
+TEST(a_failed_confirmation_is_followed_by_one_ordinary_pause)
+{
+    enum { SHORT_LEASE = 500, LATE = SHORT_LEASE - TRIP - 1 };
+    static const struct {
+        const char *reply;   /* NULL: it confirms, when less than the drift is left of the lease */
+        int32_t retry_count;
+        int32_t delay_ms;
+        int64_t least, most;
+    } cases[] = {
+        {SAYS_LATER, 0, 300, 300, 300},
+        {SAYS_LATER, 5, 300, 300, 300},
+        {SAYS_UNKNOWN, 0, 300, 300, 300},
+        {NULL, 0, 300, 300, 300},
+        {SAYS_LATER, 0, 0, DLOCK_DEFAULT_RETRY_MIN_MS, DLOCK_DEFAULT_RETRY_MAX_MS},
+        {NULL, 0, 0, DLOCK_DEFAULT_RETRY_MIN_MS, DLOCK_DEFAULT_RETRY_MAX_MS},
+    };
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        struct call *call = scene_waiter(&(dlock_options){.expiry_ms = SHORT_LEASE,
+                                                          .wait_ms = AGES,
+                                                          .retry_count = cases[i].retry_count,
+                                                          .retry_delay_ms = cases[i].delay_ms,
+                                                          .label = "needs a confirmation"});
+        int64_t late = cases[i].reply == NULL ? LATE : 0;
+        if (late > 0) {
+            reply_late(EXTEND, late);
+        } else {
+            world_answer(&the_world, EXTEND, cases[i].reply);
+        }
+
+        int64_t refused_at = world_nth(&the_world, ASK, 0)->at + LATENCY;
+        ghost_release(&the_world);
+        int64_t failed_at = seen_next(EXTEND)->at + LATENCY + late;
+        int64_t asked_at = seen_next(ASK)->at - LATENCY;
+        bool keeps_planned_attempt = cases[i].retry_count > 0;
+        int64_t pause = asked_at - (keeps_planned_attempt ? refused_at : failed_at);
+        assert_in_range(pause, cases[i].least, cases[i].most);
+
+        crowd_finish(&the_crowd, call);
+        assert_yes(call->answer, &call->lock);
+        assert_true(dlock_release(&call->lock));
+        scene_end();
+    }
+}
+
 TEST(waiters_ask_one_after_the_other_when_the_lease_ends)
 {
     for (int ahead = 0; ahead < 3; ahead++) {
