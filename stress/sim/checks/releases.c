@@ -36,6 +36,14 @@ static void closed_sockets_note(struct world *world, const struct client *client
     }
 }
 
+/* A part counts only if it is granted while the lock is valid. The undo of an ask that the client
+ * has given up counts for nothing. */
+static bool awaits_part(const struct hand *hand, int server)
+{
+    const struct part part = lock_part(hand, server);
+    return part.is_held || (part.is_asking && lock_safe_until(hand) > hand->client->world->now);
+}
+
 void release_note_call(struct hand *hand)
 {
     struct world *world = hand->client->world;
@@ -58,6 +66,8 @@ void release_note_call(struct hand *hand)
         part->rival_age_us = NEVER;
         part->is_missing = world->quorum.need > 0 &&
                            kept_until(world, &world->servers[i], hand->key, part->owner) == 0;
+        part->is_awaited = awaits_part(hand, i);
+        part->learned_at = hand->learned_at[i];
     }
     closed_sockets_note(world, hand->client);
 }
@@ -86,13 +96,30 @@ static bool share_is_overdue(const struct server *server, const struct hand *han
     return hand->limit > 1 && was_stored && is_over;
 }
 
+/* A server that lacked the part at the call has granted it since. A delayed release may give that
+ * part up before the reply comes, or because of the mark of an earlier break. */
+static void late_part_note(const struct hand *hand, struct release_part *part)
+{
+    bool was_missed = part->rival_age_us != NEVER;
+    if (!part->is_awaited || was_missed) {
+        return;
+    }
+
+    if (hand->release.delayed_until != 0) {
+        part->is_unclear = true;
+    } else {
+        part->has_lasted = true;
+    }
+}
+
 static void try_note(struct server *server, const struct hand *hand, struct release_part *part,
                      bool is_held)
 {
     bool is_delayed = hand->client->world->now < hand->release.delayed_until;
-    bool is_stray = part->is_missing || server->number == OLD_MASTER;
-    if (share_is_overdue(server, hand, is_held) || (is_held && is_stray)) {
+    if (share_is_overdue(server, hand, is_held) || (is_held && server->number == OLD_MASTER)) {
         part->is_unclear = true;
+    } else if (is_held && part->is_missing) {
+        late_part_note(hand, part);
     } else if (is_held) {
         part->has_lasted = true;
     } else if (part->has_lasted && is_delayed && hand->struck) {   /* lost during the delay */
@@ -168,6 +195,31 @@ static bool is_plainly_lost(const struct hand *hand, const struct release_part *
     return !part->has_lasted && !part->is_unclear && can_tell;
 }
 
+/* A part that the client has got after a break cannot replace one that the break has removed. */
+static bool has_outlived_breaks(const struct hand *hand, int server)
+{
+    const struct release_part *part = &hand->release.parts[server];
+    bool was_hit = (hand->ousted_on & 1u << server) != 0;
+    bool is_older =
+        part->learned_at != 0 && part->learned_at <= most(hand->known_at, hand->ousted_at);
+    return part->has_lasted && is_older && !was_hit;
+}
+
+/* Has a break ended the lock, although the release has found it? On one server, the break's message
+ * can come before the reply to a delayed release, which it has undone. */
+static bool is_broken(const struct world *world, const struct hand *hand)
+{
+    if (world->quorum.need == 0) {
+        return hand->ousted && hand->release.delayed_until != 0;
+    }
+
+    int left = 0;
+    for (int i = 0; i < world->server_count; i++) {
+        left += has_outlived_breaks(hand, i);
+    }
+    return hand->ousted && left < world->quorum.need;
+}
+
 void judge_release(struct world *world, const struct hand *hand, int code)
 {
     const struct release *release = &hand->release;
@@ -186,17 +238,13 @@ void judge_release(struct world *world, const struct hand *hand, int code)
     world->counts->repeated_releases += release->is_repeated;
     world->counts->repeated_after_rival += release->is_repeated && lost >= majority;
 
-    /* After its validity, a client cannot know that the parts were a majority all the time.
-     * After a break they were not, even if it has been granted another part since. */
-    bool may_have_gap =
-        world->quorum.need > 0 && (release->safe_until <= release->called_at || hand->ousted);
-
-    /* A break's message can come before the reply to a delayed release, which it has undone. */
-    bool is_broken_in_delay = hand->ousted && release->delayed_until != 0;
+    /* After its validity, a client cannot know that the parts were a majority all the time. */
+    bool may_have_gap = world->quorum.need > 0 && release->safe_until <= release->called_at;
+    bool may_be_lost = lasted < majority || may_have_gap || is_broken(world, hand);
     if (code == DLOCK_OK && lost >= majority) {
         find(world, "client %d.%d was told that it has released lock%d, which it had lost",
              hand->client->number, hand->number, hand->key);
-    } else if (code == DLOCK_LOST && lasted >= majority && !may_have_gap && !is_broken_in_delay) {
+    } else if (code == DLOCK_LOST && !may_be_lost) {
         find(world, "client %d.%d was told that lock%d was lost, which lasted until its release",
              hand->client->number, hand->number, hand->key);
     }

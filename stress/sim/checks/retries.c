@@ -10,6 +10,8 @@
 enum {
     POLL_US = 250000,
     TROUBLED_US = 2000000,   /* the same for who remembers that he could not connect         */
+    BACKOFF_US = 1000000,    /* the longest pause while connections fail                     */
+    ROUNDED_US = 3000,       /* clocks and timers have whole milliseconds                    */
     REASK_US = 30000000,
     EARLY_CHECKS = 4         /* are allowed, because all waiters check when an inbox is new  */
 };
@@ -18,6 +20,7 @@ void judge_wait_begins(struct hand *hand)
 {
     hand->asks_by = NEVER;
     hand->rests_until = 0;
+    hand->wakes_by = 0;
     hand->checks = 0;
     hand->checks_from = NEVER;
     hand->served_at = NEVER;
@@ -41,6 +44,13 @@ static void check_note(struct hand *hand, int64_t lease_us)
     hand->checks_from = now + lease_us - lease_us / 50 - 3 * MS;   /* clocks drift and round */
 }
 
+/* With one attempt, dlock_acquire_all looks at a busy key again after a pause of its own. */
+static bool has_pause_of_batch(const struct hand *hand)
+{
+    const dlock_options *options = &hand->options;
+    return hand->asks == ASKS_SEVERAL && options->retry_count == 0 && options->wait_ms == 0;
+}
+
 /* When is it to ask again at the latest? "When the holder's lease must have ended, at the latest
  * after its own expiry or 30 s, and a little later for each place in line"; at a pace of its own if
  * it has one, or if the holder tells nobody; at once when it can stand in line; and there every
@@ -57,9 +67,7 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
     int64_t slack_us = 20 * MS + 40 * server->latency_us + far_trips_us(world, 5);
     slack_us += world->hot.stalls.most_us;   /* a step-out delays an ask by a measured round trip */
     int64_t pause = least(options->expiry_ms * MS, REASK_US);
-    /* With one attempt, dlock_acquire_all looks at a busy key again after a pause of its own. */
-    bool looks_again =
-        hand->asks == ASKS_SEVERAL && options->retry_count == 0 && options->wait_ms == 0;
+    bool looks_again = has_pause_of_batch(hand);
     bool wants_place = !options->no_queue && !looks_again && !hand->stepped_out;
 
     check_note(hand, lease_us);
@@ -77,6 +85,51 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
     pause = least(pause + options->retry_jitter_ms * MS, lease_us);
     pause = place > 0 ? least(pause, waiter_check_us()) : pause;
     hand->asks_by = world->now + pause + pause / 50 + slack_us + STAGGER_US * place;
+}
+
+/* The longest pause after an attempt that has failed without a refusal. */
+static int64_t failure_pause_us(const struct hand *hand)
+{
+    const dlock_options *options = &hand->options;
+    bool may_back_off = hand->client->world->strict_at != 0 || hand->client->hurries;
+    int64_t pause_us = may_back_off ? BACKOFF_US : POLL_US;
+    if (options->retry_delay_ms > 0 && !has_pause_of_batch(hand)) {
+        pause_us = options->retry_delay_ms * MS;
+    }
+    return pause_us + options->retry_jitter_ms * MS;
+}
+
+/* When was the program last stopped, or busy with something else? */
+static int64_t absent_at(const struct client *client)
+{
+    int64_t now = client->world->now;
+    return client->busy > 0 ? now : least(now, most(client->stopped_until, client->dawdles_until));
+}
+
+/* The fault that has failed the confirmation often keeps the next ask from the server too. So this
+ * rule looks at the handle. An attempt that finds no server shows only in its count. */
+void judge_failed_confirmation(struct world *world, struct hand *hand)
+{
+    if (hand->state == STATE_CONFIRM) {
+        int64_t pause_us = failure_pause_us(hand);
+        hand->wakes_by = world->now + pause_us + pause_us / 50 + ROUNDED_US;
+        hand->attempts = -1;
+        return;
+    }
+
+    int attempts = hand->wakes_by != 0 ? lock_attempts(hand->lock) : 0;
+    bool has_tried_again = hand->attempts >= 0 && attempts != hand->attempts;
+    if (hand->wakes_by == 0 || hand->state != STATE_REST || has_tried_again) {
+        hand->wakes_by = 0;
+        return;
+    }
+
+    hand->attempts = attempts;
+    hand->wakes_by = most(hand->wakes_by, absent_at(hand->client) + ROUNDED_US);
+    if (world->now > hand->wakes_by) {
+        find(world, "client %d.%d failed to confirm lock%d, and its pause was to end at %lld ms",
+             hand->client->number, hand->number, hand->key, (long long)(hand->wakes_by / MS));
+    }
 }
 
 void judge_pace(struct world *world, struct hand *hand, const struct scene *scene, int place)

@@ -13,6 +13,9 @@ void judge_wait_begins(struct hand *hand);
 void judge_pause(struct world *world, struct server *server, struct hand *hand,
                  const struct holders *holders, int place, bool heard);
 
+/* Before each turn. A waiter that has failed to confirm a grant pauses as after any failure. */
+void judge_failed_confirmation(struct world *world, struct hand *hand);
+
 /* It asks again. */
 void judge_pace(struct world *world, struct hand *hand, const struct scene *scene, int place);
 

@@ -23,6 +23,7 @@
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/retries.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
@@ -365,8 +366,8 @@ static bool knows_of_a_grant(const struct hand *hand)
     return knows;
 }
 
-/* A grant that is being confirmed has used up its ticket. If the reply comes after the lease, the
- * attempt has failed, and the caller pauses before the next one as after any other failure. */
+/* A grant that is being confirmed has used up its ticket. If the confirmation fails, the caller
+ * pauses beside a lock that may be free, and retries.c limits that pause. */
 static void served_sleeps_end(struct hand *hand)
 {
     for (int i = 0; i < hand->client->world->server_count; i++) {
@@ -385,6 +386,7 @@ void judge_sleepers(struct world *world)
             if (hand->state == STATE_CONFIRM) {
                 served_sleeps_end(hand);
             }
+            judge_failed_confirmation(world, hand);
 
             int64_t since = is_waiting(hand) ? idle_since(hand) : NEVER;
             if (world->now > since && !knows_of_a_grant(hand)) {

@@ -303,6 +303,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->issued_at = 0;
     hand->forgotten = false;
     hand->ousted = false;
+    hand->ousted_on = 0;
     hand->broken_at = 0;
     hand_begin(hand, ASKING);
     hand->cancel_at = may_cancel(hand) && one_in(world, 8)

@@ -281,6 +281,43 @@ static bool sleeps_after_a_grant(struct world *world, bool excuse)
     return sleeps_for(world, 100);
 }
 
+static bool sleeps_after_confirming(struct hand *hand, int span_ms)
+{
+    hand->state = STATE_CONFIRM;
+    judge_sleepers(hand->client->world);
+
+    hand->state = STATE_REST;
+    return sleeps_for(hand->client->world, span_ms);
+}
+
+static bool pauses_after_a_grant(struct world *world, bool excuse)
+{
+    return sleeps_after_confirming(waiter_begin(world, LONG_MS, 1), excuse ? 250 : 260);
+}
+
+static bool keeps_its_pace_after_a_grant(struct world *world, bool excuse)
+{
+    struct hand *hand = waiter_begin(world, LONG_MS, 1);
+    hand->options.retry_delay_ms = 2000;
+    hand->options.retry_jitter_ms = excuse ? 100 : 0;
+    return sleeps_after_confirming(hand, 2100);
+}
+
+static bool backs_off_after_a_grant(struct world *world, bool excuse)
+{
+    struct hand *hand = waiter_begin(world, LONG_MS, 1);
+    world->strict_at = NEVER;
+    hinder(world, 0, 0, NEVER);
+    return sleeps_after_confirming(hand, excuse ? 1000 : 1030);
+}
+
+static bool is_absent_after_a_grant(struct world *world, bool excuse)
+{
+    struct hand *hand = waiter_begin(world, LONG_MS, 1);
+    hand->client->stopped_until = world->now + (excuse ? 5000 : 4990) * MS;
+    return sleeps_after_confirming(hand, 5000);
+}
+
 static bool awaits_a_sentinel(struct world *world, bool excuse)
 {
     waiter_begin(world, LONG_MS, 1);
@@ -317,6 +354,10 @@ const struct trial idle_trials[] = {
     {misses_a_hint, "a fault has delayed the hint that it misses"},
     {misses_a_hint_and_its_check, "its check has not been due since a hint was lost"},
     {sleeps_after_a_grant, "it pauses because it could not confirm a grant in time"},
+    {pauses_after_a_grant, "its pause after a failed confirmation is that of any failure"},
+    {keeps_its_pace_after_a_grant, "its options allow that long a pause after a confirmation"},
+    {backs_off_after_a_grant, "it backs off for at most a second after a failed confirmation"},
+    {is_absent_after_a_grant, "it has been stopped since its pause after a confirmation ended"},
     {awaits_a_sentinel, "it holds back its ask for a sentinel whose socket is silent"},
     {cannot_ask, "a fault since its last ask has kept it from the free lock"},
     {NULL, NULL},

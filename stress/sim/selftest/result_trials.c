@@ -1,6 +1,7 @@
 /* Tests of the rules in releases.c and passwords.c. trials.c explains how they work. */
 #include "stress/sim/checks/recovery.h"
 #include "stress/sim/checks/releases.h"
+#include "stress/sim/checks/witness.h"
 #include "stress/sim/faults/passwords.h"
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/world/net.h"
@@ -160,21 +161,88 @@ static bool reports_a_lost_majority(struct world *world, bool excuse)
     return ends_with(hand, DLOCK_LOST);
 }
 
-static bool reports_a_broken_majority(struct world *world, bool excuse)
-{
-    world->clients[0].hands[0].ousted = excuse;
-    return reports_a_lost_majority(world, false);
-}
-
-/* A stalled server runs an old ask and its undo after the call. */
-static bool reports_a_late_majority(struct world *world, bool excuse)
+/* The lock is valid, and the release finds it on all but the first `lacking` servers. The client
+ * has had those parts since its acquire. */
+static struct hand *parts_release(struct world *world, int lacking)
 {
     struct hand *hand = release_call(world);
+    hand->known_at = hand->held_at;
     hand->release.safe_until = world->now + 1;
-    for (int i = 1; i < world->quorum.need; i++) {
+    for (int i = lacking; i < world->server_count; i++) {
         hand->release.parts[i].has_lasted = true;
+        hand->release.parts[i].learned_at = hand->known_at;
     }
+    return hand;
+}
+
+static void part_break(struct world *world, struct hand *hand)
+{
+    hand->doing = LEAVING;
+    server_obey(world, world->servers, 3, (const char *const[]){"SET", "lock0", OWNER});
+    judge_strike_holders(world, world->servers, 0, true);
+}
+
+static bool reports_a_broken_majority(struct world *world, bool excuse)
+{
+    struct hand *hand = parts_release(world, 2);
+    part_break(world, hand);
+    hand->release.parts[2].learned_at = hand->ousted_at + excuse;
+    return ends_with(hand, DLOCK_LOST);
+}
+
+static bool reports_a_break_in_a_delay(struct world *world, bool excuse)
+{
+    struct hand *hand = parts_release(world, 0);
+    hand->release.delayed_until = world->now + SECOND;
+    hand->release.parts[1].has_lasted = false;
+    hand->release.parts[2].has_lasted = !excuse;
+    part_break(world, hand);
+    return ends_with(hand, DLOCK_LOST);
+}
+
+/* The majority needs the first server, which runs an old ask after the call. */
+static struct hand *late_part_begin(struct world *world, bool is_awaited)
+{
+    struct hand *hand = parts_release(world, world->quorum.need);
+    hand->release.parts[0].is_missing = true;
+    hand->release.parts[0].is_awaited = is_awaited;
+    return hand;
+}
+
+static bool reports_a_late_majority(struct world *world, bool excuse)
+{
+    struct hand *hand = late_part_begin(world, false);
     hand->release.parts[0].is_missing = excuse;
+    release_run(world, true);
+    return ends_with(hand, DLOCK_LOST);
+}
+
+static bool ignores_a_late_part(struct world *world, bool excuse)
+{
+    const struct hand *hand = late_part_begin(world, !excuse);
+    release_run(world, true);
+    return ends_with(hand, DLOCK_LOST);
+}
+
+static bool counts_a_late_part(struct world *world, bool excuse)
+{
+    const struct hand *hand = late_part_begin(world, excuse);
+    release_run(world, true);
+    return ends_with(hand, DLOCK_OK);
+}
+
+static bool has_missed_a_late_part(struct world *world, bool excuse)
+{
+    const struct hand *hand = late_part_begin(world, true);
+    release_run(world, !excuse);
+    release_run(world, true);
+    return ends_with(hand, DLOCK_LOST);
+}
+
+static bool gives_up_a_late_part(struct world *world, bool excuse)
+{
+    struct hand *hand = late_part_begin(world, true);
+    hand->release.delayed_until = excuse ? world->now + SECOND : 0;
     release_run(world, true);
     return ends_with(hand, DLOCK_LOST);
 }
@@ -232,8 +300,13 @@ const struct trial result_trials[] = {
 
 const struct trial quorum_result_trials[] = {
     {reports_a_lost_majority, "the stored majority that it reports as lost was no longer valid"},
-    {reports_a_broken_majority, "a break has hit the stored majority that it reports as lost"},
+    {reports_a_broken_majority, "the majority that it reports as lost needs a part after a break"},
+    {reports_a_break_in_a_delay, "the break in its delay has left it less than a majority"},
     {reports_a_late_majority, "a part of the majority that it reports as lost came after the call"},
+    {ignores_a_late_part, "it had given up the ask for the late part that it does not count"},
+    {counts_a_late_part, "it still waited for the late part that it counts"},
+    {has_missed_a_late_part, "its release has run before the late part was granted"},
+    {gives_up_a_late_part, "the release that gives up an awaited part is delayed"},
     {releases_a_minority, "the release that returns true has found a majority"},
     {repeats_after_a_rival, "the release that ignores a rival on a quorum is a second call"},
     {calls_again_on_one_server, "the second call that ignores a rival is on a quorum"},

@@ -45,6 +45,9 @@ void client_look(struct client *client);
 
 enum state lock_state(const dlock_lock *lock);
 
+/* How many attempts of its acquire have failed. */
+int lock_attempts(const dlock_lock *lock);
+
 /* For trials of the judge: gives the hand a record with this owner, without any call. */
 void lock_pretend(struct hand *hand, const char *owner);
 
@@ -56,6 +59,7 @@ const char *lock_owner_on(const struct hand *hand, int server);
 
 /* What the library knows of its lock on one server of a quorum. */
 struct part {
+    bool is_asking;
     bool is_held;
     bool is_settled;   /* it counts for an extend, and awaits no reply */
     int64_t valid_until;
