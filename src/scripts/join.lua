@@ -37,8 +37,8 @@ if fence then
   count = scores[1] and 1 or 0
   if count > 0 and (queued or limit ~= '' or string.sub(owner, -1) == '0') then
     local count_sharers = include 'shared/count_sharers'
-    count, due = count_sharers(now, queued)
-    if not count then return due end  -- an error reply
+    count, due, failure = count_sharers(now, queued)
+    if not count then return failure end
   end
 end
 

@@ -262,6 +262,15 @@ TEST(such_a_user_leaves_the_queue_of_a_shared_lock_intact, LIVE_PATIENT)
     assert_true(dlock_extend(&locks[0], 0) && dlock_extend(&locks[1], 0));
 }
 
+TEST(a_sharer_that_may_not_count_the_others_is_refused, LIVE_PATIENT)
+{
+    struct live *live = live_of(state);
+    dlock_factory *limited = open_with(live, RIGHTS_TO_LOCK RIGHTS_TO_SHARE " -zcount");
+    hold(live->factory, &locks[0], 2);
+    assert_no(dlock_acquire(limited, &locks[1], "k", as(2, 0)), &locks[1], DLOCK_REFUSED);
+    dlock_close(limited);
+}
+
 TEST(without_memory_holders_renew_and_hand_over_but_none_is_added, LIVE_PATIENT)
 {
     struct live *live = live_of(state);
