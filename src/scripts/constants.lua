@@ -49,5 +49,8 @@ SCAN_UNTOUCHED = 2  -- CLIENT NO-TOUCH is on
 HIDES_MAYBE = 1      -- future keys, or ones that the user cannot lock
 HIDES_REQUESTED = 2  -- a requested key that exists, or its helper keys
 
+-- The first tickets, which warn_first always reads: a warned waiter may have died since.
+FRONT_TICKETS = 2
+
 NO_SEAT = -1
 TEXT_MAX = 64  -- bytes of a holder or a label in the reply of inspect

@@ -41,6 +41,16 @@ static struct call *waiter_for(int factory, int64_t lease_ms, int32_t holders)
     return waiter_with(factory, &options);
 }
 
+/* Adds dead tickets at the end of the line. */
+static void dead_waiters_come(int count)
+{
+    static int serial;
+    for (int i = 0; i < count; i++) {
+        ghost_line_up(&the_world, "k", serial++, (double)server_now_us(&the_world));
+    }
+    run(1);
+}
+
 static void release_after(struct call *holder, int64_t delay_ms)
 {
     assert_yes(dlock_release_after(&holder->lock, delay_ms), &holder->lock);
@@ -124,14 +134,17 @@ TEST(a_waiter_in_a_long_line_follows_a_hint_at_once)
 
 TEST(a_hint_skips_dead_waiters)
 {
-    hints_begin();
-    struct call *holder = holder_of(LEASE, 1);
-    ghost_line_up(&the_world, "k", 1, 1);
-    struct call *waiter = waiter_for(FIRST, LEASE, 1);
-    release_after(holder, BRIEF);
+    static const int dead[] = {1, DLOCKI_DEAD_ASK};
+    for (size_t i = 0; i < COUNT(dead); i++) {
+        hints_begin();
+        struct call *holder = holder_of(LEASE, 1);
+        dead_waiters_come(dead[i]);
+        struct call *waiter = waiter_for(FIRST, LEASE, 1);
+        release_after(holder, BRIEF);
 
-    assert_served_after(BRIEF, waiter);
-    hints_end();
+        assert_served_after(BRIEF + dead[i] * DLOCKI_STAGGER_MS, waiter);
+        hints_end();
+    }
 }
 
 TEST(a_hint_that_cannot_be_sent_changes_no_result)
@@ -273,7 +286,95 @@ TEST(a_waiter_that_steps_out_passes_the_warning_on)
     }
 }
 
+TEST(a_waiter_that_leaves_passes_the_warning_over_dead_waiters)
+{
+    static const int dead[][2] = {{0, 100}, {1, 0}, {2, 0}, {3, 0}, {4, 1}, {100, 0}, {60, 60}};
+    for (size_t i = 0; i < 2 * COUNT(dead); i++) {
+        bool times_out = i % 2 == 1;
+        hints_begin();
+        struct call *holder = holder_of(LEASE, 1);
+        dead_waiters_come(dead[i / 2][0]);
+        struct call *first = waiter_with(FIRST, IMPATIENT);
+        dead_waiters_come(dead[i / 2][1]);
+        struct call *waiter = waiter_for(SECOND, LEASE, 1);
+        release_after(holder, 2 * WAIT);
+        run(SETTLE);
+        if (!times_out) {
+            dlock_cancel(&first->lock);
+        }
+
+        int64_t stagger_ms = (dead[i / 2][0] + dead[i / 2][1]) * DLOCKI_STAGGER_MS;
+        assert_served_after(2 * WAIT + stagger_ms, waiter);
+        hints_end();
+    }
+}
+
+/* No script notices a death, so the next waiter has had no warning. */
+TEST(any_waiter_that_leaves_warns_the_successor_of_a_dead_one)
+{
+    hints_begin();
+    struct call *holder = holder_of(LEASE, 1);
+    dead_waiters_come(1);
+    struct call *waiter = waiter_for(FIRST, LEASE, 1);
+    waiter_for(SECOND, LEASE, 1);
+    waiter_for(SECOND, LEASE, 1);
+    struct call *last = waiter_for(OTHER, LEASE, 1);
+    world_switches(&the_world)->no_publish = true;
+    release_after(holder, BRIEF);
+    world_switches(&the_world)->no_publish = false;
+    dlock_cancel(&last->lock);
+
+    assert_served_after(BRIEF, waiter);
+    hints_end();
+}
+
 /* --- what a hint must not cost */
+
+static int script_commands;
+
+static void script_command_count(const char *command)
+{
+    (void)command;
+    script_commands++;
+}
+
+/* The commands that scripts run when a waiter leaves while the lease is short. With
+ * `follows_live`, a live waiter is just ahead of it, and further dead ones come after it. */
+static int cost_of_leaving(int dead, bool steps_out, bool follows_live)
+{
+    hints_begin();
+    ghost_hold(&the_world, "k", 4 * WAIT);
+    dead_waiters_come(dead);
+    if (follows_live) {
+        waiter_for(SECOND, LEASE, 1);
+    }
+    struct call *call = waiter_with(FIRST, IMPATIENT);
+    dead_waiters_come(follows_live ? dead : 0);
+
+    script_commands = 0;
+    world_switches(&the_world)->interrupt = script_command_count;
+    if (!steps_out) {
+        dlock_cancel(&call->lock);
+    }
+    run(WAIT);
+    world_switches(&the_world)->interrupt = NULL;
+    assert_int_equal(seen_count(STEP_OUT), steps_out);
+
+    world_delete(&the_world, "{k}:queue");
+    hints_end();
+    return script_commands;
+}
+
+TEST(a_waiter_leaves_at_the_same_cost_after_any_number_of_dead_waiters)
+{
+    for (int i = 0; i < 4; i++) {
+        bool steps_out = i % 2 == 1;
+        bool follows_live = i >= 2;
+        int after_few = cost_of_leaving(LONG_LINE, steps_out, follows_live);
+        assert_int_equal(cost_of_leaving(100, steps_out, follows_live), after_few);
+        assert_int_equal(cost_of_leaving(200, steps_out, follows_live), after_few);
+    }
+}
 
 TEST(a_waiter_that_will_check_in_time_gets_no_hint)
 {
