@@ -78,6 +78,7 @@ enum {
     TIMEOUT_SCRIPTS,
     TIMEOUT_SCRIPTS_READER,
     TIMEOUT_INFOS,
+    TIMEOUT_COMMANDS_DEAD,
     LISTING_LOCK_TRIPS,
     LISTING_SEAT_TRIPS,
     LISTING_KEY_COMMANDS,
@@ -120,6 +121,7 @@ figure figures[FIGURES] = {
     {"timeout_scripts", 2, NAN, "", "", ""},
     {"timeout_scripts_reader", 2, NAN, "", "", ""},
     {"timeout_infos", 0, NAN, "", "", ""},
+    {"timeout_commands_dead", 0, NAN, "", "", ""},
     {"listing_lock_trips", 0, NAN, "", "", ""},
     {"listing_seat_trips", 0, NAN, "", "", ""},
     {"listing_key_commands", 2, NAN, "", "", ""},
@@ -726,11 +728,13 @@ bool measure_server(const bench::server &server)
 
 bool count_timeouts(const bench::server &server)
 {
-    double exclusive = NAN, reader = NAN, infos = NAN;
-    bool good = bench::count_timeouts(server, &exclusive, &reader, &infos);
+    double exclusive = NAN, reader = NAN, infos = NAN, commands = NAN;
+    bool good = bench::count_timeouts(server, &exclusive, &reader, &infos) &&
+                bench::count_timeouts_after_dead(server, &commands);
     note(TIMEOUT_SCRIPTS, exclusive);
     note(TIMEOUT_SCRIPTS_READER, reader);
     note(TIMEOUT_INFOS, infos);
+    note(TIMEOUT_COMMANDS_DEAD, commands);
     return good;
 }
 

@@ -4,24 +4,33 @@
 
 #include "crowds.h"
 
+#include <cmath>
+
 namespace bench {
 
 enum {
     LONG_QUEUE = 16,   /* waiters without a limit, ahead of those that are counted */
     TIMEOUTS = 50,
-    TIMEOUT_MS = 100
+    TIMEOUT_MS = 100,
+    DEAD_WAITERS = 200,
+    SHORT_LEASE_MS = 2300   /* a waiter that leaves must warn the next one of it */
 };
 
-/* How often has the server run this command, also in scripts? */
-inline double calls_of(redisContext *context, const char *name)
+/* The number after `label` in a section of INFO. */
+inline double count_in(redisContext *context, const char *section, const std::string &label)
 {
-    redisReply *reply = static_cast<redisReply *>(redisCommand(context, "INFO commandstats"));
-    const std::string label = std::string("\ncmdstat_") + name + ":calls=";
+    redisReply *reply = static_cast<redisReply *>(redisCommand(context, "INFO %s", section));
     const char *at =
         reply != nullptr && reply->str != nullptr ? strstr(reply->str, label.c_str()) : nullptr;
     double calls = at != nullptr ? strtod(at + label.size(), nullptr) : 0;
     freeReplyObject(reply);
     return calls;
+}
+
+/* How often has the server run this command, also in scripts? */
+inline double calls_of(redisContext *context, const char *name)
+{
+    return count_in(context, "commandstats", std::string("\ncmdstat_") + name + ":calls=");
 }
 
 inline void timeout_end(dlock_lock *lock, bool, void *ended)
@@ -80,6 +89,40 @@ inline bool count_timeouts(const server &on, double *exclusive, double *reader, 
         time_out(ours.factory(), key, figure == reader ? DLOCK_SHARED : 0, TIMEOUTS);
         *infos += calls_of(context.get(), "info") - infos_before - 1;
         *figure = (scripts() - scripts_before - 1) / TIMEOUTS;
+    }
+    return failure.empty();
+}
+
+/* All commands for each timeout, while dead waiters of many programs are first in the queue. The
+ * count is infinite if a stall has outlasted the lease, so that the caller measures again. */
+inline bool count_timeouts_after_dead(const server &on, double *commands)
+{
+    const char *key = "orders:58";
+    crowd ours(on.url().c_str(), 0);
+    std::unique_ptr<redisContext, void (*)(redisContext *)> context(
+        connect_url(on.url().c_str(), &failure), redisFree);
+    if (!failure.empty()) {
+        return false;
+    }
+
+    auto run = [&](const char *format, auto... words) {
+        freeReplyObject(redisCommand(context.get(), format, words...));
+    };
+    for (int i = 1; i <= DEAD_WAITERS; i++) {
+        run("ZADD {%s}:queue %d dl1-%016x%016x%s", key, i, i, i, " 30000 g");
+    }
+    double began = now_seconds();
+    run("SET %s dl1-%032x PX %d", key, 0, int{SHORT_LEASE_MS});
+
+    auto total = [&] { return count_in(context.get(), "stats", "\ntotal_commands_processed:"); };
+    time_out(ours.factory(), key, 0, 1);
+    double before = total();
+    time_out(ours.factory(), key, 0, TIMEOUTS);
+    *commands = (total() - before) / TIMEOUTS;
+
+    if (now_seconds() - began >= SHORT_LEASE_MS / 1e3) {
+        failure.clear();
+        *commands = INFINITY;
     }
     return failure.empty();
 }
