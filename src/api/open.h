@@ -35,6 +35,7 @@ static void dlocki_factory_free(dlock_factory *factory)
     while (factory->node_count > 0) {
         dlocki_node_free(factory, factory->nodes[--factory->node_count]);
     }
+    dlocki_list_free(factory, &factory->delayed, sizeof(dlocki_debt));   /* no node's own is left */
     dlocki_tls_close(factory);
     if (factory->context == &factory->own_context) {
         factory->kernel->context_close(factory->context);

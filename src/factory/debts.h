@@ -14,6 +14,14 @@
 #include "factory/events.h"
 #include "factory/fences.h"
 
+static void dlocki_debt_append(dlocki_node *node, dlocki_debt *debt)
+{
+    dlocki_list_append(&node->debts.owed, &debt->item);
+    node->debts.count++;
+    node->debts.calm_until = 0;
+    dlocki_node_activate(node);
+}
+
 /* Appends an empty debt. NULL: out of memory. */
 static dlocki_debt *dlocki_debt_new(dlocki_node *node)
 {
@@ -25,10 +33,7 @@ static dlocki_debt *dlocki_debt_new(dlocki_node *node)
             return NULL;
         }
     }
-    dlocki_list_append(&debts->owed, &debt->item);
-    debts->count++;
-    debts->calm_until = 0;
-    dlocki_node_activate(node);
+    dlocki_debt_append(node, debt);
     return debt;
 }
 

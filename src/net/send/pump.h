@@ -4,6 +4,7 @@
 #include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/debts.h"
+#include "factory/delays.h"
 #include "net/flights.h"
 #include "net/failure.h"
 #include "net/identity.h"
@@ -91,6 +92,9 @@ static inline void dlocki_pump(dlock_factory *factory)
     }
     if (factory->parked_count > 0) {
         dlocki_parking_expire(factory);
+    }
+    if (factory->delayed.first != NULL) {
+        dlocki_delayed_collect(factory);
     }
     if (factory->id_is_due) {
         dlocki_id_replace(factory);

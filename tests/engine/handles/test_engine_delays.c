@@ -1,10 +1,10 @@
 /* A delayed release may run although its call has failed. Until its delay has passed, only an
- * explicit release frees the lock. */
+ * explicit release frees the lock. After that, the factory does. */
 #include "tests/engine/cluster/cluster.h"
 #include "tests/engine/quorum/quorum.h"
 
 enum { DELAY = 10 * LEASE };
-enum setup { ONE_SERVER, SHARED, SCRIPTLESS, CLUSTER, QUORUM, SETUPS };
+enum setup { ONE_SERVER, SHARED, SEAT, SCRIPTLESS, CLUSTER, QUORUM, SETUPS };
 
 /* Returns the options for a lock in that set-up. */
 static dlock_options setup_begin(enum setup setup)
@@ -19,7 +19,9 @@ static dlock_options setup_begin(enum setup setup)
         switches->no_scripts = switches->has_set_ifeq = switches->has_delifeq = setup == SCRIPTLESS;
     }
     return (dlock_options){.expiry_ms = LEASE,
-                           .holders = setup == SHARED ? DLOCK_SHARED : 0,
+                           .holders = setup == SHARED ? DLOCK_SHARED
+                                      : setup == SEAT ? 3
+                                                      : 0,
                            .no_fence = setup == SCRIPTLESS};
 }
 
@@ -218,6 +220,242 @@ TEST(a_close_keeps_a_delay_that_it_has_cancelled)
 
     factory_close();
     assert_int_equal(keepers(0), 1);
+}
+
+/* --- the release that is still owed */
+
+enum { LONG_LEASE = 3 * LEASE, BRIEF = 6000 };
+
+/* The release reaches no server. Returns the time at which its delay ends. */
+static int64_t release_is_rejected(dlock_lock *lock, int64_t delay_ms)
+{
+    int command = world_switches(server_number(0))->no_scripts ? REQUEST_SET_IF : EXTEND;
+    int64_t ends_at = the_world.now + delay_ms;
+    world_answer(&the_world, command, SAYS_LATER)->times = 100;
+    assert_no(dlock_release_after(lock, delay_ms), lock, DLOCK_UNREACHABLE);
+    run(SETTLE);
+    the_world.fault_count = 0;
+    return ends_at;
+}
+
+static int64_t owe_release(dlock_lock *lock, dlock_options options)
+{
+    options.expiry_ms = LONG_LEASE;
+    assert_yes(dlock_acquire(the_crowd.factories[0], lock, "k", &options), lock);
+    run(SETTLE);
+    return release_is_rejected(lock, BRIEF);
+}
+
+static void assert_ends_at(int64_t ends_at)
+{
+    run(ends_at - the_world.now);
+    assert_true(keepers(LEASE) >= (the_crowd.factories[0]->quorums != NULL ? 3 : 1));
+    run(SETTLE);
+    assert_int_equal(keepers(0), 0);
+}
+
+static void ignore_loss(dlock_lock *lock, void *user)
+{
+    (void)lock;
+    (void)user;
+}
+
+static void stays(dlock_lock *lock)
+{
+    (void)lock;
+}
+
+TEST(a_failed_delayed_release_is_made_when_its_delay_ends)
+{
+    static void (*const ends[])(dlock_lock *) = {ends_scope, dlock_abandon, stays};
+    for (size_t i = 0; i < SETUPS * COUNT(ends) * 3; i++) {
+        dlock_options options = setup_begin(i % SETUPS);
+        size_t watching = i / SETUPS / COUNT(ends);
+        options.on_lost = watching > 0 ? ignore_loss : NULL;
+        options.margin_ms = watching > 1 ? BRIEF / 2 : 0;
+
+        dlock_lock lock = DLOCK_INIT;
+        int64_t ends_at = owe_release(&lock, options);
+        ends[i / SETUPS % COUNT(ends)](&lock);
+        assert_ends_at(ends_at);
+
+        assert_false(dlock_extend(&lock, 0));
+        assert_int_equal(stats_of(the_crowd.factories[0]).debts, 0);
+        factory_close();
+    }
+}
+
+TEST(failed_delayed_releases_are_made_in_the_order_of_their_delays)
+{
+    const dlock_options options = setup_begin(ONE_SERVER);
+    dlock_lock later = DLOCK_INIT;
+    assert_yes(dlock_acquire(the_crowd.factories[0], &later, "later", &options), &later);
+    release_is_rejected(&later, BRIEF + PAUSE);
+    dlock_abandon(&later);
+
+    dlock_lock lock = DLOCK_INIT;
+    int64_t ends_at = owe_release(&lock, options);
+    dlock_abandon(&lock);
+    assert_ends_at(ends_at);
+
+    assert_non_null(world_find(&the_world, "later"));
+    run(PAUSE);
+    assert_null(world_find(&the_world, "later"));
+    factory_close();
+}
+
+TEST(a_release_that_is_not_due_neither_runs_early_nor_blocks_other_keys)
+{
+    const dlock_options options = setup_begin(ONE_SERVER);
+    dlock_factory *factory = the_crowd.factories[0];
+    dlock_lock lock = DLOCK_INIT;
+    int64_t ends_at = owe_release(&lock, options);
+    dlock_abandon(&lock);
+    assert_no(dlock_acquire(factory, &lock, "k", &options), &lock, DLOCK_BUSY);
+
+    for (int i = 0; i < DLOCK_DEBT_MAX + 1; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "other%d", i);
+        assert_yes(dlock_acquire(factory, &lock, key, &options), &lock);
+        release_is_rejected(&lock, BRIEF);
+        dlock_abandon(&lock);
+    }
+    assert_ends_at(ends_at);
+    factory_close();
+}
+
+static void extends(dlock_lock *lock)
+{
+    assert_yes(dlock_extend(lock, 0), lock);
+}
+
+static void delays_longer(dlock_lock *lock)
+{
+    assert_yes(dlock_release_after(lock, LONG_LEASE), lock);
+}
+
+/* After dlock_forget, another process may have adopted the lock. */
+TEST(a_failed_delayed_release_is_withdrawn_by_a_later_call)
+{
+    static void (*const calls[])(dlock_lock *) = {extends, delays_longer, dlock_forget};
+    for (size_t i = 0; i < SETUPS * COUNT(calls); i++) {
+        dlock_lock lock = DLOCK_INIT;
+        owe_release(&lock, setup_begin(i % SETUPS));
+        calls[i / SETUPS](&lock);
+
+        run(2 * BRIEF);
+        assert_int_equal(keepers(LEASE), i % SETUPS == QUORUM ? 3 : 1);
+        factory_close();
+    }
+}
+
+TEST(a_lock_that_is_renewed_after_a_failed_delayed_release_stays)
+{
+    for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {
+        dlock_options options = setup_begin(setup);
+        options.auto_renew = true;
+        options.expiry_ms = LONG_LEASE;
+        struct call *call = holder_in(0, &options);
+        release_is_rejected(&call->lock, BRIEF);
+
+        run(2 * BRIEF);
+        assert_true(dlock_is_acquired(&call->lock));
+        assert_int_equal(keepers(LEASE), setup == QUORUM ? 3 : 1);
+        factory_close();
+    }
+}
+
+TEST(a_program_has_time_to_release_after_a_short_delay_has_failed)
+{
+    const dlock_options options = setup_begin(ONE_SERVER);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(the_crowd.factories[0], &lock, "k", &options), &lock);
+    release_is_rejected(&lock, SETTLE / 2);
+
+    run(PAUSE);
+    assert_yes(dlock_release(&lock), &lock);
+    factory_close();
+}
+
+TEST(a_margin_passes_before_a_lock_is_released_that_was_renewed_after_its_delay)
+{
+    dlock_options options = setup_begin(ONE_SERVER);
+    options.auto_renew = true;
+    options.margin_ms = BRIEF / 2;
+    options.expiry_ms = LONG_LEASE;
+    struct call *call = holder_in(0, &options);
+    release_is_rejected(&call->lock, BRIEF);
+    run(BRIEF);
+
+    world_answer(&the_world, EXTEND, SAYS_LATER)->times = 1000;
+    run(dlock_remaining_ms(&call->lock) + BRIEF / 4);
+    assert_int_equal(call->lost, 1);
+    assert_int_equal(seen_count(RELEASE), 0);
+    factory_close();
+}
+
+/* As it would have if the handle still held the lock. */
+TEST(a_close_waits_for_the_release_of_a_handle_that_the_program_has_kept)
+{
+    dlock_lock lock = DLOCK_INIT;
+    owe_release(&lock, setup_begin(ONE_SERVER));
+    world_cut(&the_world, ANY_SIDE, NULL);
+    the_world.addresses[0].now_errno = ECONNREFUSED;
+    run(BRIEF + SETTLE);
+
+    the_world.addresses[0].now_errno = 0;
+    factory_close();
+    assert_int_equal(keepers(0), 0);
+}
+
+TEST(nothing_is_owed_for_a_lease_that_ends_before_the_delay)
+{
+    const dlock_options options = setup_begin(ONE_SERVER);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(the_crowd.factories[0], &lock, "k", &options), &lock);
+    world_cut(&the_world, ANY_SIDE, NULL);
+    the_world.addresses[0].now_errno = ECONNREFUSED;
+    run(SETTLE);
+    assert_no(dlock_release_after(&lock, DELAY), &lock, DLOCK_UNREACHABLE);
+    dlock_abandon(&lock);
+
+    run(2 * DELAY);
+    assert_int_equal(stats_of(the_crowd.factories[0]).debts, 0);
+    factory_close();
+}
+
+TEST(a_close_does_not_wait_for_a_failed_delayed_release)
+{
+    for (int i = 0; i < 4 * SETUPS; i++) {
+        dlock_options options = setup_begin(i % SETUPS);
+        bool is_due = i / SETUPS % 2 != 0;
+        bool is_abandoned = i / SETUPS < 2;
+        options.on_lost = is_abandoned ? NULL : ignore_loss;
+
+        dlock_lock lock = DLOCK_INIT;
+        owe_release(&lock, options);
+        (is_abandoned ? dlock_abandon : stays)(&lock);
+        world_fault(&the_world, FAULT_MUTE, ANY_COMMAND)->times = 1000;
+        run(is_due ? BRIEF + SETTLE : 0);
+
+        int64_t began = the_world.now;
+        factory_close();
+        assert_int_equal(the_world.now, began);
+    }
+}
+
+/* No call has driven the factory since the delay has ended. */
+TEST(a_close_sends_a_release_that_is_due_on_an_open_connection)
+{
+    for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {
+        dlock_lock lock = DLOCK_INIT;
+        owe_release(&lock, setup_begin(setup));
+        dlock_abandon(&lock);
+        world_sleep(&the_world, BRIEF + SETTLE);
+
+        factory_close();
+        assert_int_equal(keepers(0), 0);
+    }
 }
 
 int main(void)

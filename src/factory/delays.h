@@ -1,0 +1,53 @@
+/* A delayed release that has failed is still owed, or its lock would stay for the whole lease. A
+ * plain release takes its place, and becomes a debt when the delay ends. Until then it is in no
+ * node's list, so nothing hurries it, and it does not count towards DLOCK_DEBT_MAX. */
+#pragma once
+#include "base/config.h"
+#include "base/numbers.h"
+#include "factory/factory.h"
+#include "factory/resources.h"
+#include "factory/lists.h"
+#include "factory/debts.h"
+
+static dlocki_debt *dlocki_delayed_first(const dlock_factory *factory)
+{
+    return (dlocki_debt *)(void *)factory->delayed.first;
+}
+
+/* Delays are mostly equal, so the search for the place begins at the end. */
+static void dlocki_delayed_insert(dlock_factory *factory, dlocki_debt *debt)
+{
+    dlocki_item *after = factory->delayed.last;
+    while (after != NULL && ((const dlocki_debt *)(void *)after)->due_at > debt->due_at) {
+        after = after->previous;
+    }
+    dlocki_list_insert(&factory->delayed, after, &debt->item);
+}
+
+/* Releases the handle's owner at that time. If there is no memory, the lock is left to expire. */
+static void dlocki_owe_at(const dlocki_record *lock, int64_t at)
+{
+    dlocki_node *node = lock->_home;
+    dlocki_debt *debt = lock->_expired_by > at ? dlocki_owe(lock, 0) : NULL;
+    if (debt == NULL) {
+        return;
+    }
+
+    dlocki_list_remove(&debt->item);
+    node->debts.count--;
+
+    debt->delayed_at = node;
+    debt->due_at = at;
+    dlocki_delayed_insert(node->factory, debt);
+}
+
+/* Turns the releases that are due into debts. */
+static void dlocki_delayed_collect(dlock_factory *factory)
+{
+    DLOCKI_EACH_DEBT (debt, factory->delayed.first) {
+        if (factory->now < debt->due_at) {
+            return;
+        }
+        dlocki_debt_append(debt->delayed_at, debt);
+    }
+}
