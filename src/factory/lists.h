@@ -146,11 +146,16 @@ static void dlocki_timer_move(dlocki_handles *handles, dlocki_record *lock, int6
 }
 
 /* The end of an owner is random, so any mix of its last bytes spreads owners evenly. */
-static dlocki_list *dlocki_owner_chain(dlocki_handles *handles, const char *owner)
+static uint64_t dlocki_owner_hash(const char *owner)
 {
     uint64_t end;
     memcpy(&end, owner + DLOCKI_OWNER_LENGTH - sizeof end, sizeof end);
-    return &handles->chains[(end * DLOCKI_MIXER >> 48) % DLOCKI_CHAINS];
+    return end * DLOCKI_MIXER;
+}
+
+static dlocki_list *dlocki_owner_chain(dlocki_handles *handles, const char *owner)
+{
+    return &handles->chains[(dlocki_owner_hash(owner) >> 48) % DLOCKI_CHAINS];
 }
 
 /* Several nodes can send the same message: only the handle's home counts. */

@@ -543,6 +543,7 @@ TEST(among_equal_scores_a_hint_wakes_the_lowest_owner)
 
         dlocki_record *record = record_of(&call->lock);
         record->_score = record_of(&crowd->calls[0].lock)->_score;
+        dlocki_waiter_sort(record, record->_phase);
         if (lowest == NULL || strcmp(record->_owner, record_of(&lowest->lock)->_owner) < 0) {
             lowest = call;
         }
@@ -554,6 +555,48 @@ TEST(among_equal_scores_a_hint_wakes_the_lowest_owner)
     crowd_run(crowd, SETTLED);
     assert_int_equal(asks_since(world, from, lowest), 1);
     ghost_release(world);
+    end(crowd);
+}
+
+/* Returns the first call that still waits, of those at every `step`-th place from `from` on. */
+static struct call *first_waiting(struct crowd *crowd, int from, int step)
+{
+    while (from < crowd->call_count && crowd->calls[from].told != 0) {
+        from += step;
+    }
+    return from < crowd->call_count ? &crowd->calls[from] : NULL;
+}
+
+TEST(a_hint_wakes_the_first_waiter_of_its_key_while_others_come_and_go)
+{
+    static const char *const keys[] = {"k", "j", "kk", "l", "jj"};
+    enum { KEYS = COUNT(keys), CALLS = 16 * KEYS, STRIDE = 37 };
+    struct crowd *crowd = begin(1);
+    struct world *world = crowd->world;
+    for (int i = 0; i < CALLS; i++) {
+        ghost_hold(world, keys[i % KEYS], 1000000);
+        crowd_acquire(crowd, 0, keys[i % KEYS], &waits);
+        crowd_run(crowd, 1);
+    }
+    crowd_run(crowd, SETTLED);
+
+    for (int i = 0; i < CALLS; i++) {
+        const struct call *first = first_waiting(crowd, i % KEYS, KEYS);
+        char hint[8];
+        (void)snprintf(hint, sizeof hint, "h %s", keys[i % KEYS]);
+        world->log_count = 0;
+        world_forge(world, crowd->factories[0], hint);
+        crowd_run(crowd, 10);
+        assert_int_equal(world_seen(world, DLOCKI_COMMAND_ASK), first != NULL);
+        assert_true(first == NULL || asks_since(world, 0, first) == 1);
+
+        dlock_cancel(&crowd->calls[i * STRIDE % CALLS].lock);
+        crowd_run(crowd, 10);
+    }
+
+    for (int i = 0; i < KEYS; i++) {
+        ghost_release_key(world, keys[i]);
+    }
     end(crowd);
 }
 
