@@ -21,6 +21,7 @@
 
 #include "cancels.h"
 #include "crowds.h"
+#include "hints.h"
 #include "layer.h"
 #include "listing.h"
 #include "questions.h"
@@ -44,6 +45,8 @@ enum {
     CONTENDERS = 4,
     WAITING = 5000,    /* handles beside the one that is counted                          */
     CANCELS = 50,
+    HINTS = 8,
+    QUEUED = 2000,     /* waiters for another key, beside the one that gets hints         */
     SHARERS = 64
 };
 
@@ -63,6 +66,8 @@ enum {
     INSTRUCTIONS_CANCEL,
     INSTRUCTIONS_TOKEN,
     INSTRUCTIONS_STATS,
+    INSTRUCTIONS_HINT,
+    INSTRUCTIONS_HINT_QUORUM,
     ALLOCATIONS,
     COMMANDS,
     SYSTEM_CALLS,
@@ -104,6 +109,8 @@ figure figures[FIGURES] = {
     {"instructions_cancel", 2, NAN, "", "", ""},
     {"instructions_token", 2, NAN, "", "", ""},
     {"instructions_stats", 2, NAN, "", "", ""},
+    {"instructions_hint", 2, NAN, "", "", ""},
+    {"instructions_hint_quorum", 2, NAN, "", "", ""},
     {"allocations", 0, NAN, "", "", ""},
     {"commands", 2, NAN, "", "", ""},
     {"system_calls", 0, NAN, "", "", ""},
@@ -491,6 +498,11 @@ extern "C" __attribute__((noinline)) bool quick_counted_among(bench::waiters *ca
                                         : calls->cancel(CANCELS, figure == INSTRUCTIONS_TOKEN);
 }
 
+extern "C" __attribute__((noinline)) bool quick_counted_hint(bench::hinted_call *call)
+{
+    return call->follow();
+}
+
 extern "C" __attribute__((noinline)) bool quick_counted_layer(layer *through, bool is_mutex)
 {
     return is_mutex ? through->mutex_pairs(COUNTED) : through->lock_pairs(COUNTED);
@@ -502,6 +514,17 @@ namespace {
 const char *const CLIENTS[] = {"--default", "--no-fence",   "--crowded", "--lock",
                                "--mutex",   "--like-mutex", "--among"};
 const char TRACED[] = "--traced";
+const char HINTED[] = "--hinted";
+
+/* Empty: `failure` says why. */
+std::string own_path()
+{
+    char self[PATH_MAX] = "";
+    if (readlink("/proc/self/exe", self, sizeof self - 1) < 0) {
+        failure = std::string("/proc/self/exe: ") + strerror(errno);
+    }
+    return self;
+}
 
 /* Each of the three figures is counted beside few calls, and then beside many. */
 bool run_among(const char *url)
@@ -559,13 +582,9 @@ int be_counted(const std::string &way, const char *url)
 /* In all these ways at once. */
 bool count_client(const bench::server &server)
 {
-    char self[PATH_MAX] = "";
-    if (readlink("/proc/self/exe", self, sizeof self - 1) < 0) {
-        failure = std::string("/proc/self/exe: ") + strerror(errno);
-        return false;
-    }
+    const std::string self = own_path();
     double calls = NAN;
-    if (!bench::count_system_calls(server, {self, TRACED}, &calls)) {
+    if (self.empty() || !bench::count_system_calls(server, {self, TRACED}, &calls)) {
         return false;
     }
     note(SYSTEM_CALLS, calls);
@@ -595,6 +614,66 @@ bool count_client(const bench::server &server)
     note(INSTRUCTIONS_CROWDED, counts[2]);
     note(INSTRUCTIONS_CXX_LOCK, counts[3] / counts[0]);
     note(INSTRUCTIONS_CXX_MUTEX, counts[4] / counts[5]);
+    return failure.empty();
+}
+
+/* Under callgrind: each hint is counted separately, beside few waiters and then beside many. */
+bool run_hints(const char *url, const char *sender, const std::string &key)
+{
+    for (size_t others : {20, int{QUEUED}}) {
+        bench::hinted_call call(url, sender, key + ":" + std::to_string(others), others);
+        for (int i = 0; i < HINTS && failure.empty() && call.publish(); i++) {
+            quick_counted_hint(&call);
+        }
+    }
+    if (!failure.empty()) {
+        fprintf(stderr, "%s\n", failure.c_str());
+    }
+    return failure.empty();
+}
+
+/* The other waiters check their lock by the clock, which adds to some hints. */
+double cheapest_hint(const std::string &file, int first_dump)
+{
+    double least = INFINITY;
+    for (int dump = first_dump; dump < first_dump + HINTS; dump++) {
+        least = std::min(least, counted_in(file + "." + std::to_string(dump)));
+    }
+    return least;
+}
+
+/* On this server alone, and on a quorum with two more. */
+bool count_hints(const bench::server &server)
+{
+    std::string quorum = server.url() + "?abstain_ms=0";
+    bench::server others[2];
+    for (bench::server &other : others) {
+        if (!other.start(false)) {
+            failure = other.error();
+            return false;
+        }
+        quorum += " " + other.url();
+    }
+
+    auto file_of = [&](int figure) { return server.directory() + "/" + figures[figure].name; };
+    bench::children all;
+    bool good = true;
+    for (int figure : {INSTRUCTIONS_HINT, INSTRUCTIONS_HINT_QUORUM}) {
+        const std::string url = figure == INSTRUCTIONS_HINT ? server.url() : quorum;
+        std::vector<std::string> words =
+            callgrind(file_of(figure), "--toggle-collect=quick_counted_hint");
+        words.insert(words.end(), {"--dump-after=quick_counted_hint", own_path(), HINTED, url,
+                                   server.url(), figures[figure].name});
+        good = good && all.start(bench::become, &words);
+    }
+    if (!good || !all.end_well()) {
+        failure = "callgrind did not run this program to its end";
+        return false;
+    }
+
+    for (int figure : {INSTRUCTIONS_HINT, INSTRUCTIONS_HINT_QUORUM}) {
+        note(figure, cheapest_hint(file_of(figure), 1 + HINTS) / cheapest_hint(file_of(figure), 1));
+    }
     return failure.empty();
 }
 
@@ -814,7 +893,8 @@ bool measure_all()
     }
     return all.warm_up() && count_allocations(all.factory(), server.url().c_str()) &&
            measure_on_new_servers(measure_server) && measure_on_new_servers(count_client) &&
-           measure_on_new_servers(count_server) && measure_on_new_servers(count_timeouts) &&
+           measure_on_new_servers(count_hints) && measure_on_new_servers(count_server) &&
+           measure_on_new_servers(count_timeouts) &&
            count_readers_served(server.url().c_str(), &figures[READERS_SERVED].now) &&
            bench::count_listing(&figures[LISTING_LOCK_TRIPS].now, &figures[LISTING_SEAT_TRIPS].now,
                                 &figures[LISTING_KEY_COMMANDS].now) &&
@@ -833,6 +913,9 @@ int main(int argc, char **argv)
     }
     if (argc == 3 && strcmp(argv[1], TRACED) == 0) {
         return bench::take_turns(argv[2], bench::TRACED_HAND_OFFS) ? 0 : 1;
+    }
+    if (argc == 5 && strcmp(argv[1], HINTED) == 0) {
+        return run_hints(argv[2], argv[3], argv[4]) ? 0 : 1;
     }
     if (argc != 2 || argv[1][0] == '-') {
         bool asked = argc == 2 && strcmp(argv[1], "--help") == 0;
