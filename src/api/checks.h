@@ -118,8 +118,7 @@ static const char *dlocki_subject_fault(const dlocki_request *request)
 }
 
 /* Checks a call that names a key, without the mutex. */
-static DLOCKI_HOT bool dlocki_prepare(dlock_lock *handle, const dlocki_request *request,
-                                      size_t *length)
+static bool dlocki_prepare(dlock_lock *handle, const dlocki_request *request, size_t *length)
 {
     dlock_factory *factory = request->factory;
     const dlock_options *options = request->options != NULL ? request->options : &dlocki_no_options;

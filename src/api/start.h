@@ -29,8 +29,8 @@ static void dlocki_record_aim(dlocki_record *lock, const dlocki_request *request
 
 /* Sets up a record for a call that was checked. The caller has the mutex. NULL: out of memory.
  * Every key gets its prefix here. Only dlocki_note and scan.lua return keys, and they remove it. */
-static DLOCKI_HOT dlocki_record *dlocki_record_start(dlock_lock *handle,
-                                                     const dlocki_request *request, size_t length)
+static dlocki_record *dlocki_record_start(dlock_lock *handle, const dlocki_request *request,
+                                          size_t length)
 {
     dlocki_record *lock = dlocki_bind(request->factory, handle);
     size_t prefix_length;

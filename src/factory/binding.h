@@ -65,7 +65,7 @@ static bool dlocki_record_reclaim(dlock_factory *factory)
 }
 
 /* Gives a claimed handle a cleared record, for a call. NULL: out of memory. */
-static DLOCKI_HOT dlocki_record *dlocki_bind(dlock_factory *factory, dlock_lock *handle)
+static dlocki_record *dlocki_bind(dlock_factory *factory, dlock_lock *handle)
 {
     dlocki_records *records = &factory->records;
     dlocki_record *lock;

@@ -111,7 +111,7 @@ static dlocki_record *dlocki_heap_gather(dlocki_record *child)
     return root;
 }
 
-static DLOCKI_HOT void dlocki_heap_remove(dlocki_record **root, dlocki_record *lock)
+static void dlocki_heap_remove(dlocki_record **root, dlocki_record *lock)
 {
     dlocki_record *orphans = dlocki_heap_gather(lock->_heap_child);
     dlocki_record *before = lock->_heap_previous;

@@ -112,7 +112,7 @@ static void dlocki_waiter_insert(dlocki_record *lock)
 }
 
 /* Call whenever a handle enters a phase. Its home, its score and its owner may have changed. */
-static inline void dlocki_waiter_sort(dlocki_record *lock, int phase)
+static void dlocki_waiter_sort(dlocki_record *lock, int phase)
 {
     if (lock->_tree_branch != NULL) {
         dlocki_waiter_remove(lock);

@@ -135,11 +135,6 @@ static dlocki_transport_error dlocki_transport_error_of(int source, int number)
     return unlisted;
 }
 
-static inline bool dlocki_alert_blames_client(int alert)
-{
-    return dlocki_transport_error_of(DLOCKI_ALERT, alert).says == dlocki_says_certificate;
-}
-
 static bool dlocki_errno_is_refusal(int os_errno, bool is_unix)
 {
     int kind = dlocki_transport_error_of(DLOCKI_ERRNO, os_errno).kind;

@@ -68,7 +68,7 @@ static bool dlocki_addresses_are_silent(const dlocki_link *link, const dlocki_re
 
 /* A poll has ended after this timer. Even if that is only just so, the first poll for a while may
  * find events that came long before. */
-static inline void dlocki_lateness_note(dlock_factory *factory, int64_t due_at, bool has_old_news)
+static void dlocki_lateness_note(dlock_factory *factory, int64_t due_at, bool has_old_news)
 {
     if (has_old_news ||
         factory->now > dlocki_plus(due_at, DLOCKI_QUIET_MS + factory->kernel->grain_ms)) {

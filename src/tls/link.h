@@ -14,6 +14,11 @@ static bool dlocki_is_alert(int reason)
     return reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UCHAR_MAX;
 }
 
+static bool dlocki_alert_blames_client(int alert)
+{
+    return dlocki_transport_error_of(DLOCKI_ALERT, alert).says == dlocki_says_certificate;
+}
+
 /* NULL = the alert fits an outage. */
 static const char *dlocki_alert_says(int alert, const char **detail)
 {

@@ -9,7 +9,7 @@
 
 # Prints a line of the implementation. The formatter puts a function's braces on lines of their own.
 function convert(line, is_kept) {
-    if (line ~ /^static (inline|DLOCKI_HOT) |weakref/) {
+    if (line ~ /^static inline |weakref/) {
         sub(/weakref/, "unused, weakref", line)
         print line
     } else if (line ~ /^(static|DLOCK_DEF) [^=]*\(/) {

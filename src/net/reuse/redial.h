@@ -51,7 +51,7 @@ static bool dlocki_relies_on_address(const dlocki_link *link)
     return link->node->url->place_count == 1;
 }
 
-static inline bool dlocki_redial_is_undecided(const dlocki_link *link)
+static bool dlocki_redial_is_undecided(const dlocki_link *link)
 {
     return link->session.is_resumed && link->silence.is_open && dlocki_relies_on_address(link);
 }
