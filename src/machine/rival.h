@@ -23,7 +23,7 @@ static bool dlocki_rival_came_first(const dlocki_record *lock, const dlocki_even
         return false;   /* it was only counted up, which early versions do even without a grant */
     }
 
-    int64_t blur_ms = DLOCKI_TICK_US / 1000 + in->grain_ms;
+    int64_t blur_ms = DLOCKI_CLOCK_STEP_US / 1000 + in->grain_ms;
     int64_t age_ms = (in->verdict->now_us - rival_us) / 1000;
     int64_t call_ms = in->now - lock->_released_at;
     bool is_older_than_call = age_ms - dlocki_drift_ms(age_ms) - blur_ms > call_ms;

@@ -89,7 +89,8 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_redial_decide(dlocki_link *link, int
     bool redials = silence->redials < DLOCKI_REDIALS_MAX &&
                    silent_ms >= dlocki_redial_after_ms[risk][silence->redials];
 
-    dlocki_silence_end(link);
+    silence->is_open = false;
+    silence->decided_at = link->node->factory->now;
     silence->redials += redials;
     dlocki_parking_give_up(link);
     return redials;
