@@ -182,6 +182,12 @@ dlocki_tool_ignored dlocki_tool_ignored_options(const dlock_factory *factory)
     return (dlocki_tool_ignored){""};
 }
 
+bool dlocki_tool_is_refused_for_now(const dlock_lock *lock)
+{
+    (void)lock;
+    return false;
+}
+
 dlocki_tool_setup dlocki_tool_setup_of(const dlock_factory *factory)
 {
     (void)factory;
