@@ -17,7 +17,8 @@ enum dlocki_transport_source { DLOCKI_ERRNO, DLOCKI_ALERT };
 enum dlocki_transport_class {
     DLOCKI_IS_OUTAGE,
     DLOCKI_IS_TCP_OUTAGE,   /* a firewall or a route can cause it; on a unix socket, a refusal */
-    DLOCKI_IS_REFUSAL
+    DLOCKI_IS_REFUSAL,
+    DLOCKI_IS_OWN_FAULT     /* a refusal that blames the client's certificate                  */
 };
 
 typedef struct dlocki_transport_error {
@@ -107,15 +108,15 @@ static const dlocki_transport_error dlocki_transport_errors[] = {
     /* The refusals for which we have advice. */
     {DLOCKI_ALERT, 40, DLOCKI_IS_REFUSAL,                              /* handshake_failure       */
      "refuses the TLS handshake; perhaps it wants a certificate: tls_cert_file"},
-    {DLOCKI_ALERT, 42, DLOCKI_IS_REFUSAL, dlocki_says_certificate},    /* bad_certificate         */
-    {DLOCKI_ALERT, 43, DLOCKI_IS_REFUSAL, dlocki_says_certificate},    /* unsupported_certificate */
-    {DLOCKI_ALERT, 44, DLOCKI_IS_REFUSAL, dlocki_says_certificate},    /* certificate_revoked     */
-    {DLOCKI_ALERT, 45, DLOCKI_IS_REFUSAL, dlocki_says_certificate},    /* certificate_expired     */
-    {DLOCKI_ALERT, 46, DLOCKI_IS_REFUSAL, dlocki_says_certificate},    /* certificate_unknown     */
-    {DLOCKI_ALERT, 48, DLOCKI_IS_REFUSAL, dlocki_says_certificate},    /* unknown_ca              */
-    {DLOCKI_ALERT, 49, DLOCKI_IS_REFUSAL, dlocki_says_certificate},    /* access_denied           */
-    {DLOCKI_ALERT, 51, DLOCKI_IS_REFUSAL, dlocki_says_certificate},    /* decrypt_error           */
-    {DLOCKI_ALERT, 116, DLOCKI_IS_REFUSAL, dlocki_says_certificate},   /* certificate_required    */
+    {DLOCKI_ALERT, 42, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate},  /* bad_certificate         */
+    {DLOCKI_ALERT, 43, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate},  /* unsupported_certificate */
+    {DLOCKI_ALERT, 44, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate},  /* certificate_revoked     */
+    {DLOCKI_ALERT, 45, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate},  /* certificate_expired     */
+    {DLOCKI_ALERT, 46, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate},  /* certificate_unknown     */
+    {DLOCKI_ALERT, 48, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate},  /* unknown_ca              */
+    {DLOCKI_ALERT, 49, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate},  /* access_denied           */
+    {DLOCKI_ALERT, 51, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate},  /* decrypt_error           */
+    {DLOCKI_ALERT, 116, DLOCKI_IS_OWN_FAULT, dlocki_says_certificate}, /* certificate_required    */
     {DLOCKI_ALERT, 109, DLOCKI_IS_REFUSAL, dlocki_says_server_name},   /* missing_extension       */
     {DLOCKI_ALERT, 112, DLOCKI_IS_REFUSAL, dlocki_says_server_name},   /* unrecognized_name       */
 };

@@ -16,7 +16,7 @@ static bool dlocki_is_alert(int reason)
 
 static bool dlocki_alert_blames_client(int alert)
 {
-    return dlocki_transport_error_of(DLOCKI_ALERT, alert).says == dlocki_says_certificate;
+    return dlocki_transport_error_of(DLOCKI_ALERT, alert).kind == DLOCKI_IS_OWN_FAULT;
 }
 
 /* NULL = the alert fits an outage. */
