@@ -469,6 +469,26 @@ TEST(a_waiter_whose_ticket_stays_asks_for_the_hint_that_it_has_put_off)
     hints_end();
 }
 
+TEST(a_hint_during_a_step_out_is_followed_if_the_ticket_stays)
+{
+    line_begin(FAR);
+    callers_come(LONG_LINE, 0, &(dlock_options){.wait_ms = WAIT / 4});
+    run(FAR);
+    struct call *first = ask_for(FIRST, IMPATIENT);
+    run(WAIT / 2);
+    while (record_of(&first->lock)->_phase != DLOCKI_PHASE_STEP_OUT) {
+        assert_int_equal(first->told, 0);
+        run(1);
+    }
+
+    int asks = seen_count(ASK);
+    world_forge(&the_world, the_crowd.factories[FIRST], "h k");
+    assert_fails(WAIT, first, DLOCK_TIMEOUT);
+    run(FAR);
+    assert_int_equal(seen_count(ASK), asks + 1);
+    hints_end();
+}
+
 /* --- many hints */
 
 /* Each other waiter that gives up sends the first one a hint. */
