@@ -381,8 +381,8 @@ DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count);
  * Returns true on success, and you can then reuse the handle. After any error except LOST the
  * handle still holds the lock, but its validity may have been cut to `delay_ms`. If no reply came,
  * the command may still run, so later extends are valid for `delay_ms` at most.
- * Even after an error, only an explicit release frees the lock before the delay has passed. The
- * factory then releases it, unless it was extended, renewed or forgotten, or the factory closed.
+ * Even after an error, only an explicit release frees the lock before the delay has passed. After
+ * that, later calls release it, unless it was extended, renewed, adopted or forgotten meanwhile.
  * Errors: LOST UNREACHABLE REFUSED PROTOCOL CANCELLED MEMORY ARGUMENT. */
 DLOCK_DEF bool dlock_release_after(dlock_lock *lock, int64_t delay_ms);
 

@@ -1,6 +1,9 @@
 /* A delayed release that has failed is still owed, or its lock would stay for the whole lease. A
  * plain release takes its place, and becomes a debt when the delay ends. Until then it is in no
- * node's list, so nothing hurries it, and it does not count towards DLOCK_DEBT_MAX. */
+ * node's list, so nothing hurries it, and it does not count towards DLOCK_DEBT_MAX.
+ *
+ * A program may give a successor the delay to adopt the lock. So the script leaves a lock that
+ * another factory has adopted since, and an adoption by this factory withdraws the release. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -8,6 +11,11 @@
 #include "factory/resources.h"
 #include "factory/lists.h"
 #include "factory/debts.h"
+
+static bool dlocki_is_adopted(const dlocki_record *lock)
+{
+    return memcmp(lock->_owner + 4, lock->_factory->id, 16) != 0;
+}
 
 static dlocki_debt *dlocki_delayed_first(const dlock_factory *factory)
 {
@@ -38,6 +46,9 @@ static void dlocki_owe_at(const dlocki_record *lock, int64_t at)
 
     debt->delayed_at = node;
     debt->due_at = at;
+    if (dlocki_is_adopted(lock)) {
+        memcpy(debt->adopter, node->factory->id, sizeof debt->adopter);
+    }
     dlocki_delayed_insert(node->factory, debt);
 }
 
@@ -49,5 +60,31 @@ static void dlocki_delayed_collect(dlock_factory *factory)
             return;
         }
         dlocki_debt_append(debt->delayed_at, debt);
+    }
+}
+
+static bool dlocki_is_delayed_for(const dlocki_debt *debt, const dlocki_record *lock)
+{
+    return debt->delayed_at != NULL && strcmp(debt->owner, lock->_owner) == 0;
+}
+
+/* Call before the handle adopts its owner. A release that was sent comes ahead of the adoption. It
+ * only loses its owner, so that it is not repeated. */
+static void dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record *lock)
+{
+    DLOCKI_EACH_DEBT (debt, factory->delayed.first) {
+        if (dlocki_is_delayed_for(debt, lock)) {
+            dlocki_debt_append(debt->delayed_at, debt);
+        }
+    }
+
+    DLOCKI_EACH_NODE (node, factory) {
+        DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
+            if (dlocki_is_delayed_for(debt, lock) && debt->sent) {
+                debt->owner[0] = 0;
+            } else if (dlocki_is_delayed_for(debt, lock)) {
+                dlocki_debt_remove(&node->debts, debt);
+            }
+        }
     }
 }

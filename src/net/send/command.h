@@ -6,6 +6,7 @@
 #include "machine/rules.h"
 #include "factory/factory.h"
 #include "factory/lists.h"
+#include "factory/delays.h"
 #include "factory/calls.h"
 #include "net/flights.h"
 #include "net/send/idle.h"
@@ -30,11 +31,6 @@ static void dlocki_grant_identify(const dlocki_record *lock, dlocki_command *com
     } else {
         command->fence = lock->_fence;
     }
-}
-
-static bool dlocki_is_adopted(const dlocki_record *lock)
-{
-    return memcmp(lock->_owner + 4, lock->_factory->id, 16) != 0;
 }
 
 /* Chooses between a script and a plain command. A plain SET works on any server, so it is sent only

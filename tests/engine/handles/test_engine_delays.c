@@ -365,7 +365,7 @@ TEST(a_lock_that_is_renewed_after_a_failed_delayed_release_stays)
     }
 }
 
-TEST(a_program_has_time_to_release_after_a_short_delay_has_failed)
+TEST(a_program_has_time_to_repeat_a_short_delay_that_has_failed)
 {
     const dlock_options options = setup_begin(ONE_SERVER);
     dlock_lock lock = DLOCK_INIT;
@@ -373,7 +373,7 @@ TEST(a_program_has_time_to_release_after_a_short_delay_has_failed)
     release_is_rejected(&lock, SETTLE / 2);
 
     run(PAUSE);
-    assert_yes(dlock_release(&lock), &lock);
+    assert_yes(dlock_release_after(&lock, SETTLE), &lock);
     factory_close();
 }
 
@@ -394,18 +394,91 @@ TEST(a_margin_passes_before_a_lock_is_released_that_was_renewed_after_its_delay)
     factory_close();
 }
 
-/* As it would have if the handle still held the lock. */
-TEST(a_close_waits_for_the_release_of_a_handle_that_the_program_has_kept)
+static void releases_somehow(dlock_lock *lock)
 {
-    dlock_lock lock = DLOCK_INIT;
-    owe_release(&lock, setup_begin(ONE_SERVER));
-    world_cut(&the_world, ANY_SIDE, NULL);
-    the_world.addresses[0].now_errno = ECONNREFUSED;
-    run(BRIEF + SETTLE);
+    (void)dlock_release(lock);
+}
 
-    the_world.addresses[0].now_errno = 0;
+/* The delay ends during an outage, and no call follows that could pay the debt. */
+TEST(a_handle_that_the_program_has_kept_still_waits_for_its_release)
+{
+    static void (*const ends[])(dlock_lock *) = {releases_somehow, ends_scope, closes};
+    for (size_t i = 0; i < COUNT(ends); i++) {
+        dlock_lock lock = DLOCK_INIT;
+        owe_release(&lock, setup_begin(ONE_SERVER));
+        world_cut(&the_world, ANY_SIDE, NULL);
+        the_world.addresses[0].now_errno = ECONNREFUSED;
+        run(BRIEF + SETTLE);
+
+        the_world.addresses[0].now_errno = 0;
+        ends[i](&lock);
+        assert_int_equal(keepers(0), 0);
+        factory_close();
+    }
+}
+
+/* The debt may be paid at any time, so the lock must not become valid again. */
+TEST(a_lock_whose_release_is_due_cannot_be_extended)
+{
+    for (int leaves = 0; leaves < 2; leaves++) {
+        dlock_lock lock = DLOCK_INIT;
+        owe_release(&lock, setup_begin(ONE_SERVER));
+        world_answer(&the_world, RELEASE, SAYS_LATER)->times = 1000;
+        run(BRIEF + SETTLE);
+
+        assert_no(leaves ? dlock_release_after(&lock, LEASE) : dlock_extend(&lock, 0), &lock,
+                  DLOCK_LOST);
+        factory_close();
+    }
+}
+
+TEST(a_failover_does_not_end_a_handle_that_waits_for_its_delay)
+{
+    const dlock_options options = setup_begin(CLUSTER);
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(the_crowd.factories[0], &lock, "k", &options), &lock);
+    release_is_rejected(&lock, SETTLE / 2);
+
+    dlocki_feed_kind(the_crowd.factories[0], record_of(&lock), DLOCKI_EVENT_FAILED_OVER, NULL);
+    assert_yes(dlock_release_after(&lock, BRIEF), &lock);
     factory_close();
-    assert_int_equal(keepers(0), 0);
+}
+
+/* The lock passes along these factories. The last but one has a delayed release that fails. */
+static void check_adoptions(enum setup setup, const char *factories)
+{
+    dlock_options options = setup_begin(setup);
+    options.expiry_ms = LONG_LEASE;
+    join(NULL, NULL);
+
+    dlock_lock lock = DLOCK_INIT;
+    char owner[DLOCKI_OWNER_LENGTH + 1];
+    assert_yes(dlock_acquire(the_crowd.factories[0], &lock, "k", &options), &lock);
+    memcpy(owner, dlock_owner(&lock), sizeof owner);
+    for (const char *next = factories + 1; *next != 0; next++) {
+        if (next[1] == 0) {
+            release_is_rejected(&lock, BRIEF);
+        }
+        (next[1] == 0 ? dlock_abandon : dlock_forget)(&lock);
+        if (*next != '-') {
+            assert_yes(dlock_adopt(the_crowd.factories[*next - '0'], &lock, "k", owner, &options),
+                       &lock);
+        }
+    }
+
+    run(2 * BRIEF);
+    assert_int_equal(keepers(0), strchr(factories, '-') == NULL);
+    dlock_close(the_crowd.factories[1]);
+    factory_close();
+}
+
+/* "-": no factory adopts the lock after the failure. */
+TEST(a_failed_delayed_release_leaves_a_lock_that_was_adopted_since)
+{
+    static const char *const ways[] = {"01", "00", "010", "011", "01-", "010-"};
+    for (size_t i = 0; i < 3 * COUNT(ways); i++) {
+        check_adoptions(i % 3, ways[i / 3]);
+    }
 }
 
 TEST(nothing_is_owed_for_a_lease_that_ends_before_the_delay)
