@@ -439,6 +439,7 @@ TEST(a_failover_does_not_end_a_handle_that_waits_for_its_delay)
     assert_yes(dlock_acquire(the_crowd.factories[0], &lock, "k", &options), &lock);
     release_is_rejected(&lock, SETTLE / 2);
 
+    dlock_process(the_crowd.factories[0]);   /* reads the clock */
     dlocki_feed_kind(the_crowd.factories[0], record_of(&lock), DLOCKI_EVENT_FAILED_OVER, NULL);
     assert_yes(dlock_release_after(&lock, BRIEF), &lock);
     factory_close();
