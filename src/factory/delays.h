@@ -68,8 +68,8 @@ static bool dlocki_is_delayed_for(const dlocki_debt *debt, const dlocki_record *
     return debt->delayed_at != NULL && strcmp(debt->owner, lock->_owner) == 0;
 }
 
-/* Call before the handle adopts its owner. A release that was sent comes ahead of the adoption. It
- * only loses its owner, so that it is not repeated. */
+/* Call before the handle adopts its owner, or releases it and so should find the lock. A release
+ * that was sent comes ahead of that call. It only loses its owner, so that it is not repeated. */
 static void dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record *lock)
 {
     DLOCKI_EACH_DEBT (debt, factory->delayed.first) {

@@ -207,6 +207,7 @@ typedef struct dlocki_tally {
     int no;                    /* the lock is busy, or no longer held                     */
     int open;                  /* no result yet;                                          */
     int prompt;                /* of these, the server has not failed, or may be back     */
+    int refusing;              /* of the open ones, the server has just refused a client  */
     int failed;
     int refused;               /* of the failed ones                                      */
     int refused_for_now;       /* of these, the refusal ends no wait                      */
@@ -234,6 +235,7 @@ static void dlocki_tally_add(dlocki_tally *tally, const dlocki_record *part, boo
     int code = part->_why.code;
     if (open) {
         tally->open++;
+        tally->refusing += dlocki_evidence_since(link, part->_began_at) == DLOCKI_SAW_REFUSAL;
         tally->prompt += link->failures == 0 ||
                          (link->state != DLOCKI_LINK_DOWN && quiet_ms < DLOCKI_MINORITY_MS);
     } else if (yes || code == DLOCK_OK || code == DLOCK_BUSY || code == DLOCK_LOST) {
@@ -352,11 +354,11 @@ static bool dlocki_stays_refused(const dlock_factory *factory, const dlocki_tall
 }
 
 /* fail_open does not apply if a majority has replied, or if any server says that the lock is
- * held. */
+ * held. An attempt can fail before all results are in, so the last refusals count too. */
 static bool dlocki_is_heard(const dlock_factory *factory, const dlocki_tally *tally)
 {
     return tally->no > 0 || tally->leftovers > 0 ||
-           tally->yes + tally->unusable >= factory->quorums->need;
+           tally->yes + tally->unusable + tally->refusing >= factory->quorums->need;
 }
 
 /* A failed minority can stop an extend or a release, because only the servers that hold the lock

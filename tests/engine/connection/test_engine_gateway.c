@@ -180,6 +180,54 @@ TEST(a_wait_that_ends_during_a_gateways_restart_is_refused_and_does_not_fail_ope
     }
 }
 
+static void gateway_goes_down(void)
+{
+    for (int i = 0; i < dlocki_most(the_world.address_count, 1); i++) {
+        the_world.addresses[i].now_errno = ECONNREFUSED;
+    }
+}
+
+/* The holder may still have its connections. */
+TEST(a_wait_that_has_met_a_refusal_fails_open_only_after_another_reply)
+{
+    for (int i = 0; i < 2 * SETUPS; i++) {
+        bool comes_back = i >= SETUPS;
+        struct call *waiter = waiter_begin(i % SETUPS, WITH(.wait_ms = WAIT, .fail_open = true));
+        the_world.judge = NULL;
+        gateway_restarts();
+        run(RESTART);
+        gateway_is_back(&the_world);
+        run(comes_back ? CHECK : 0);
+
+        gateway_restarts();
+        gateway_goes_down();
+        assert_int_equal(within(WAIT, waiter), comes_back);
+        assert_int_equal(waiter->told, 1);
+        setup_end();
+    }
+}
+
+/* The first refusal and the outage are enough to fail an attempt. */
+TEST(a_quorum_whose_majority_refuses_is_no_outage_if_the_other_server_is_down)
+{
+    for (int i = 0; i < 12; i++) {
+        dlock_factory *factory = setup_begin(QUORUM);
+        works_again(factory, "k");
+        run(SETTLE);
+        gateway_alerts(3, SSL_AD_UNRECOGNIZED_NAME);
+        several_kill(2);
+        server_at(1)->delay_ms = SLOW / 4;
+
+        struct call *first = ask_for(0, WITH(.wait_ms = RESTART));
+        run(RESTART / 2);
+        struct call *call = ask_for(0, WITH(.wait_ms = 170 * i, .fail_open = true));
+        assert_false(within(RESTART, call));
+        assert_false(within(RESTART, first));
+        assert_int_equal(call->told, 1);
+        setup_end();
+    }
+}
+
 TEST(a_single_attempt_during_a_gateways_restart_is_refused)
 {
     for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {

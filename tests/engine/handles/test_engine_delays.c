@@ -394,15 +394,10 @@ TEST(a_margin_passes_before_a_lock_is_released_that_was_renewed_after_its_delay)
     factory_close();
 }
 
-static void releases_somehow(dlock_lock *lock)
-{
-    (void)dlock_release(lock);
-}
-
 /* The delay ends during an outage, and no call follows that could pay the debt. */
 TEST(a_handle_that_the_program_has_kept_still_waits_for_its_release)
 {
-    static void (*const ends[])(dlock_lock *) = {releases_somehow, ends_scope, closes};
+    static void (*const ends[])(dlock_lock *) = {releases, ends_scope, closes};
     for (size_t i = 0; i < COUNT(ends); i++) {
         dlock_lock lock = DLOCK_INIT;
         owe_release(&lock, setup_begin(ONE_SERVER));

@@ -286,7 +286,8 @@ TEST(a_server_with_a_negative_uptime_abstains_and_its_clock_is_blamed)
 TEST(a_negative_uptime_is_no_outage)
 {
     begin_with_negative_uptime(7200, 0);
-    for (int64_t wait_ms = 0; wait_ms < 2 * RECONNECT; wait_ms += 170) {
+    for (int64_t wait_ms = 0; wait_ms < 4 * RECONNECT; wait_ms += 170) {
+        strike(wait_ms < 2 * RECONNECT ? "..." : "..k");
         struct call *call = ask_for(0, WITH(.wait_ms = wait_ms, .fail_open = true));
         assert_fails(wait_ms + RECONNECT, call, DLOCK_UNREACHABLE);
     }

@@ -6,6 +6,7 @@ import time
 import dlock
 import pytest
 from dlock import _long_waits
+from dlock._gathering import Gathering
 from support import PATIENCE, WITHOUT_ASAN, until
 
 
@@ -44,6 +45,23 @@ def test_a_wait_goes_on_and_logs_why(gateway, own_server, threads, caplog, monke
     own_server("del", "key")
     show("own")
     waiter.result()
+
+
+def test_acquire_all_goes_on_after_a_probe(gateway, own_server, threads, caplog, monkeypatch):
+    def probe(*arguments):
+        monkeypatch.setattr(Gathering, "_probe", first_probe)
+        show("default")
+        return first_probe(*arguments)
+
+    locks, show = gateway
+    first_probe = Gathering._probe
+    monkeypatch.setattr(Gathering, "_probe", probe)
+    monkeypatch.setattr(_long_waits, "QUIET", 0)
+    call = threads.submit(lambda: locks.acquire_all(["a", "b"], wait=PATIENCE, lease=500).release())
+
+    until(lambda: call.done() or "unknown authority" in caplog.text)
+    show("own")
+    call.result()
 
 
 def test_keep_is_retried(gateway, own_server):
