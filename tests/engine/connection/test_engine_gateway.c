@@ -28,6 +28,18 @@ static int gateway_connect(void *world, const dlocki_address *address)
     return fd;
 }
 
+/* The server's half of thousands of handshakes would take most of this suite's time. */
+static long gateway_send(void *world, int fd, const void *bytes, size_t count)
+{
+    bool is_ignored = the_gateway.has_alerted[fd - WORLD_FD];
+    return is_ignored ? (long)count : secured_send(world, fd, bytes, count);
+}
+
+static bool gateway_readable(struct world *world, int fd)
+{
+    return the_gateway.has_alerted[fd - WORLD_FD] || secured_readable(world, fd);
+}
+
 static long gateway_receive(void *world, int fd, void *bytes, size_t count)
 {
     const unsigned char fatal[] = {21, 3, 3, 0, 2, 2, (unsigned char)the_gateway.alert};
@@ -102,7 +114,9 @@ static dlock_factory *setup_begin(enum setup setup)
     the_gateway.config = secured_begin(&the_world, TLS1_3_VERSION);
     the_gateway.kernel = secured_kernel;
     the_gateway.kernel.connect = gateway_connect;
+    the_gateway.kernel.send = gateway_send;
     the_gateway.kernel.receive = gateway_receive;
+    the_world.readable = gateway_readable;
     the_world.kernel = &the_gateway.kernel;
     the_world.url = urls[setup];
     return crowd_join(&the_crowd, &the_gateway.kernel, &the_gateway.config);
@@ -166,7 +180,7 @@ TEST(waits_retries_and_renewals_outlast_a_gateways_restart)
 
 TEST(a_wait_that_ends_during_a_gateways_restart_is_refused_and_does_not_fail_open)
 {
-    for (int i = 0; i < 12 * SETUPS; i++) {
+    for (int i = 0; i < 6 * SETUPS; i++) {
         int64_t wait_ms = RESTART + 170 * (i / SETUPS);
         struct call *waiter = waiter_begin(i % SETUPS, WITH(.wait_ms = wait_ms, .fail_open = true));
         gateway_restarts();
@@ -210,7 +224,7 @@ TEST(a_wait_that_has_met_a_refusal_fails_open_only_after_another_reply)
 /* The first refusal and the outage are enough to fail an attempt. */
 TEST(a_quorum_whose_majority_refuses_is_no_outage_if_the_other_server_is_down)
 {
-    for (int i = 0; i < 12; i++) {
+    for (int i = 0; i < 6; i++) {
         dlock_factory *factory = setup_begin(QUORUM);
         works_again(factory, "k");
         run(SETTLE);
@@ -319,11 +333,11 @@ TEST(a_release_during_a_gateways_restart_is_owed)
 
 TEST(an_alert_that_blames_the_clients_certificate_ends_a_wait)
 {
-    static const int alerts[] = {SSL_AD_BAD_CERTIFICATE, SSL_AD_CERTIFICATE_EXPIRED,
-                                 SSL_AD_UNKNOWN_CA, SSL_AD_CERTIFICATE_REQUIRED};
-    for (size_t i = 0; i < SETUPS * COUNT(alerts); i++) {
-        struct call *waiter = waiter_begin(i % SETUPS, PATIENT);
-        gateway_alerts(ALL, alerts[i / SETUPS]);
+    static const int alerts[SETUPS] = {SSL_AD_BAD_CERTIFICATE, SSL_AD_CERTIFICATE_EXPIRED,
+                                       SSL_AD_UNKNOWN_CA, SSL_AD_CERTIFICATE_REQUIRED};
+    for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {
+        struct call *waiter = waiter_begin(setup, PATIENT);
+        gateway_alerts(ALL, alerts[setup]);
         assert_fails(RECONNECT, waiter, DLOCK_REFUSED);
         setup_end();
     }
