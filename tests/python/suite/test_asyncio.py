@@ -1,8 +1,10 @@
 """Tasks and event loops."""
 import asyncio
 import fcntl
+import itertools
 import math
 import os
+import sys
 import warnings
 
 import dlock
@@ -161,3 +163,32 @@ def test_a_loop_leaves_no_descriptors(locks):
     for _ in range(5):
         asyncio.run(locks.locked_async("key"))
     assert set(os.listdir("/dev/fd")) <= before
+
+
+def test_an_exception_while_a_task_is_woken_stops_no_wait(locks, loop):
+    def trace(frame, event, _):
+        nonlocal steps
+        is_ours = frame.f_code.co_name in ("_wake_finished", "_wake", "wake")
+        if not is_ours and frame.f_code is not asyncio.Event.set.__code__:
+            return None
+        frame.f_trace_opcodes = True
+        steps -= 1
+        if steps == 0:
+            raise KeyboardInterrupt
+        return trace
+
+    for moment in itertools.count(1):
+        steps, task = moment, loop.create_task(locks.locked_async("key"))
+        ended = loop.create_task(asyncio.wait([task], timeout=PATIENCE))
+        sys.settrace(trace)
+        try:
+            loop.run_until_complete(ended)
+        except KeyboardInterrupt:
+            loop.run_until_complete(ended)
+        finally:
+            sys.settrace(None)
+
+        assert task.done(), moment
+        if steps > 0:
+            break
+    assert moment > 20

@@ -101,3 +101,61 @@ def test_only_a_greenlet_that_waits_for_itself_is_logged(server, first):
     """)
     [line] = errors.splitlines()
     assert "'key'" in line and "not reentrant" in line
+
+
+@pytest.mark.parametrize("end", ["SystemExit", "RuntimeError"])
+@pytest.mark.parametrize("first", SET_UPS[::2])
+def test_an_exception_in_the_hub_stops_no_wait(server, first, end):
+    errors = server.run(first=f"{first}\nEND = {end}", code="""
+        import greenlet, itertools
+
+        def trace(frame, event, _):
+            global steps
+            in_package = frame.f_code.co_filename.startswith(dlock.__path__[0])
+            if greenlet.getcurrent() is not hub or not in_package:
+                return None
+            frame.f_trace_opcodes = True
+            steps -= 1
+            if steps == 0:
+                raise END("from the handler")
+            return trace
+
+        def join(worker):
+            global exits
+            deadline = time.monotonic() + PATIENCE
+            while not worker.dead:
+                assert time.monotonic() < deadline, f"a call hangs after step {moment}"
+                try:
+                    green.sleep(0.001)
+                except SystemExit:
+                    exits += 1
+
+        def work(key):
+            locks.acquire(key, wait=PATIENCE).release()
+            finished.append(key)
+
+        exits = 0
+        for moment in itertools.count(1):
+            steps, finished = moment, []
+
+            # In every second turn, a wait outlasts the exception, and so keeps the hub watching.
+            keys = ["a", "key"][:1 + moment % 2]
+            with locks.acquire("key"):
+                workers = [green.spawn(work, key) for key in keys]
+                is_gevent = green.__name__ == "gevent"
+                hub = green.get_hub() if is_gevent else green.hubs.get_hub().greenlet
+                sys.settrace(trace)
+                join(workers[0])
+                sys.settrace(None)
+            join(workers[-1])
+            assert finished == keys
+            if steps > 0:
+                break
+
+        assert moment > 20 and exits == (moment - 1 if END is SystemExit else 0)
+        if is_gevent:
+            assert green.wait(timeout=PATIENCE), "a watcher is left"
+        else:
+            assert not green.hubs.get_hub().get_readers()
+    """)
+    assert end == "SystemExit" or "RuntimeError: from the handler" in errors
