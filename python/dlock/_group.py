@@ -38,10 +38,10 @@ class LockGroup(Holding, Sequence[Lock]):
     _acquired_by = "acquire_all"
 
     def __init__(self, locks: Locks, keys: dict[bytes, str | bytes], request: Request) -> None:
-        locks._factory()  # raises Closed before any await, as Lock() does
         self._keys = list(keys)
         self._gathering = Gathering(locks, keys, request)
         self._members: tuple[Lock, ...] = ()
+        locks._factory()  # raises Closed before any await, as Lock() does
 
     @property
     def held(self) -> bool:

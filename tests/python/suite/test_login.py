@@ -2,6 +2,7 @@
 import pickle
 import socket
 import subprocess
+import traceback
 
 import dlock
 import pytest
@@ -116,3 +117,54 @@ def test_no_scripts_refuses_what_needs_them(server):
 
         with locks.acquire("key") as lock:
             assert lock.fence == 0
+
+
+def shown_by_a_reporter(error):
+    """The exceptions of a chain, the locals of their frames, and the attributes of those."""
+    shown = []
+    while error is not None:
+        frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__)
+                  if frame.f_code.co_filename != __file__
+                  and not frame.f_globals["__name__"].startswith("_pytest")]
+        values = [value for frame in frames for value in frame.f_locals.values()]
+        shown += [error, values, [getattr(value, "__dict__", None) for value in values]]
+        error = error.__cause__ or error.__context__
+    return repr(shown)
+
+
+@pytest.mark.parametrize("url, keywords", [
+    ("redis://:s3cret@127.0.0.1:1?db=x", {}),
+    ("redis://127.0.0.1:1?db=x", {"password_file": "token"}),
+    ("redis://:s3cret@127.0.0.1:1", {"password_file": "missing"}),
+    ("redis://127.0.0.1:1", {"password_file": "s3cret"}),
+    ("redis://:s3cret@127.0.0.1:1", {"password_file": 7}),
+    ("redis://:s3cret@127.0.0.1:1", {"no_scripts": "yes"}),
+    ("redis://:s3cret@127.0.0.1:1\0", {}),
+    ("redis://:s3cret\ud800@127.0.0.1:1", {}),
+    (b"redis://:s3cret@127.0.0.1:1", {}),
+])
+def test_no_frame_of_a_failed_open_has_the_password(url, keywords, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "token").write_text("s3cret")
+    failed = pytest.raises((TypeError, ValueError), dlock.Locks, url, **keywords)
+    shown = shown_by_a_reporter(failed.value)
+    assert "<dlock.Locks" in shown and "s3cret" not in shown
+
+
+def test_no_frame_of_a_failed_unpickling_has_the_password(server, tmp_path):
+    token = tmp_path / "token"
+    token.write_text("other")
+    with dlock.Locks(server.url_with("app:s3cret@"), password_file=token) as locks:
+        token.unlink()
+        for original in locks, locks.lock("key"):
+            failed = pytest.raises(ValueError, pickle.loads, pickle.dumps(original))
+            assert "s3cret" not in shown_by_a_reporter(failed.value)
+
+
+def test_no_frame_of_a_failed_open_after_a_fork_has_the_password(server, tmp_path, monkeypatch):
+    (tmp_path / "token").write_text("s3cret")
+    with dlock.Locks(server.url_with("app:s3cret@"), password_file=tmp_path / "token") as locks:
+        monkeypatch.setattr(dlock._locks, "process_number", lambda: -1)
+        monkeypatch.setattr(dlock._locks, "Factory", int)  # raises without a frame of its own
+        for call, keys in (locks.acquire, "key"), (locks.acquire_all, ["key"]):
+            assert "s3cret" not in shown_by_a_reporter(pytest.raises(TypeError, call, keys).value)
