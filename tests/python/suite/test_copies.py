@@ -168,3 +168,11 @@ def test_a_forked_child_shares_its_own_connections(server):
                 os._exit(factory is parents)
             assert os.wait()[1] == 0 and held.held
     """, first="import warnings; warnings.simplefilter('ignore', DeprecationWarning)") == ""
+
+
+def test_a_fork_without_hooks_closes_the_shared_connections_of_the_parent(locks, monkeypatch):
+    earlier, unused = used(unpickled(locks.lock("key"))), unpickled(locks.lock("key"))
+    parents = earlier._locks._factory()
+    monkeypatch.setattr(dlock._locks, "process_number", lambda: -1)
+    used(unused)
+    pytest.raises(dlock.Closed, dlock._native.Handle(parents).inspect, b"key")

@@ -149,13 +149,13 @@ def test_an_exception_in_the_hub_stops_no_wait(server, first, end):
                 sys.settrace(None)
             join(workers[-1])
             assert finished == keys
+            green.sleep(0)
+            assert is_gevent or not green.hubs.get_hub().get_readers(), "a listener is left"
             if steps > 0:
                 break
 
         assert moment > 20 and exits == (moment - 1 if END is SystemExit else 0)
         if is_gevent:
             assert green.wait(timeout=PATIENCE), "a watcher is left"
-        else:
-            assert not green.hubs.get_hub().get_readers()
     """)
     assert end == "SystemExit" or "RuntimeError: from the handler" in errors
