@@ -220,16 +220,32 @@ static bool watch_command(struct watch *watch)
     return true;
 }
 
+/* A start script dies of TERM at once, but the sender may not have reached the workers yet, or even
+ * dlock. So the witness gets a moment, unless the job must end now. */
+static void gather_terms(struct watch *watch)
+{
+    struct relay *relay = &watch->relay;
+    bool is_unrelayed = watch->guard.orders.interrupted_by == SIGTERM && !watch->got_term;
+    if (relay->due_at == 0 && !is_unrelayed) {
+        return;
+    }
+
+    int64_t until = relay->due_at != 0 ? relay->due_at : clock_ms() + RELAY_GATHER_MS;
+    while (relay->witness != 0 && clock_ms() < earlier(until, end_due(watch))) {
+        wait_for_events(watch, earlier(until, end_due(watch)));
+    }
+    relay_flush(relay);
+}
+
 /* TERM, the grace period, KILL. False: some descendants have survived. */
 static bool end_descendants(struct watch *watch)
 {
     struct descendants *all = &watch->guard.descendants;
     int64_t grace_ms = watch->guard.settings->grace_ms;
-    int64_t began = clock_ms();
     note_detached(watch, watch->guard.orders.interrupted_by);
-    if (watch->relay.due_at != 0) {
-        relay_flush(&watch->relay);
-    }
+    gather_terms(watch);
+
+    int64_t began = clock_ms();
     struct deadline due = kill_due(watch, began);
     if (began < due.at || due.cause == KILL_AFTER_GRACE) {   /* --grace 0 sends TERM too */
         int64_t last_term = watch->relay.delivered_at;

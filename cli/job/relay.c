@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { GATHER_MS = 100, WITNESSED_MS = 1000 };
+enum { WITNESSED_MS = 1000 };
 
 /* The witness must be another program than dlock. Otherwise `kill $(pidof dlock)` would reach it,
  * and the command would never get that TERM. Its input ends when the guard exits. */
@@ -59,7 +59,7 @@ void relay_request(struct relay *relay)
     int64_t now = clock_ms();
     if (relay->due_at == 0 &&
         (relay->witnessed_at == 0 || now > relay->witnessed_at + WITNESSED_MS)) {
-        relay->due_at = now + GATHER_MS;
+        relay->due_at = now + RELAY_GATHER_MS;
     }
 }
 
@@ -72,7 +72,7 @@ void relay_flush(struct relay *relay)
         waitpid(relay->witness, &status, 0);
         relay_reaped(relay, relay->witness, status);
     }
-    if (relay->due_at != 0 && relay->witnessed_at < relay->due_at - GATHER_MS) {
+    if (relay->due_at != 0 && relay->witnessed_at < relay->due_at - RELAY_GATHER_MS) {
         kill(-relay->group, SIGTERM);
         relay->delivered_at = clock_ms();
     }

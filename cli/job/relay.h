@@ -11,6 +11,8 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+enum { RELAY_GATHER_MS = 100 };   /* that moment */
+
 /* The times are on clock_ms(); 0 = never. */
 struct relay {
     pid_t group;

@@ -117,8 +117,10 @@ trap 'kill -s KILL $!; exit' USR1
 while :; do wait; done
 END
 terms() { is "$(grep -c TERM "$out")" "$1"; }
+echo 'sh "$@"; true' >"$work/starter"
+starter=
 start_counter() {
-    start setsid "$dlock" "count$homes" sh "$work/count"
+    start setsid "$dlock" --grace 300 "count$homes" sh ${starter:+"$starter"} "$work/count"
     until_true 60 eval 'says ready && [ -n "$(witness)" ]'
     guard=$(guard)
     command=$(command)
@@ -132,7 +134,7 @@ gets_one() {
         eval "kill -s ${3:-TERM} -- $1; sleep 0.02; kill -s ${3:-TERM} -- $2"
         until_true 20 says TERM
         sleep 0.2   # time for a second TERM to arrive
-        end USR1
+        if [ "$starter" ]; then kill -s KILL -- "-$command"; ends; else end USR1; fi
         says TERM || return
         ! terms 1 || return 0
     done
@@ -150,6 +152,12 @@ until_true 20 terms 1
 kill "$running"
 check 'a later TERM is passed on again' until_true 20 terms 2
 end USR1
+
+# The script dies before the sender has reached its worker.
+starter=$work/starter
+check 'TERM to every process, under a start script: once' \
+    gets_one '$running $guard $command' '-$command'
+check 'the same if the script gets it first: once' gets_one '$command' '-$command $running $guard'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
