@@ -50,11 +50,12 @@ static int secrets_in(const struct arguments *arguments)
     return count;
 }
 
+static const char *const action_words[] = {NULL, "hold", "status", "break", "doctor", "--forget"};
+static const char *const on_lost_words[] = {"term", "kill", "ignore"};
+
 /* Writes the arguments that mean these settings, in one fixed form. */
 static void settings_write(const struct settings *is, struct arguments *to)
 {
-    static const char *const actions[] = {NULL, "hold", "status", "break", "doctor", "--forget"};
-    static const char *const on_lost[] = {"term", "kill", "ignore"};
     const struct {
         bool is_given;
         const char *name;
@@ -67,6 +68,7 @@ static void settings_write(const struct settings *is, struct arguments *to)
                  {is->json, "json", 0},
                  {is->watch, "watch", 0},
                  {is->prometheus, "prometheus", 0},
+                 {is->drains, "drain", 0},
                  {is->reenter, "reenter", 0},
                  {is->force, "force", 0}},
       numbers[] = {{true, "conflict-exit-code", is->busy_status},
@@ -90,7 +92,7 @@ static void settings_write(const struct settings *is, struct arguments *to)
                          (int)(times[i].value % 1000));
         }
     }
-    argument_add(to, "--on-lost=%s", on_lost[is->on_lost]);
+    argument_add(to, "--on-lost=%s", on_lost_words[is->on_lost]);
     argument_add(to, "--url=%s", is->url);
     if (is->label != NULL) {
         argument_add(to, "--label=%s", is->label);
@@ -102,7 +104,7 @@ static void settings_write(const struct settings *is, struct arguments *to)
         argument_add(to, "--match=%s", is->match);
     }
     if (is->action != ACTION_RUN) {
-        argument_add(to, "%s", actions[is->action]);
+        argument_add(to, "%s", action_words[is->action]);
     }
     if (is->key != NULL) {
         argument_add(to, "--");

@@ -57,6 +57,7 @@ struct settings {
     enum mode mode;
     int busy_status;
     bool may_leave;       /* -o: the command is expected to leave processes running             */
+    bool drains;          /* --drain: the command stops its own workers                         */
     bool no_scripts;
     bool insecure;        /* for dlock_config.tls_insecure                                      */
     bool verbose;

@@ -12,8 +12,8 @@ static unsigned signals_ignored_by(pid_t command)
     return process.is_dead ? 0 : process.ignores;
 }
 
-void cut_short_note(struct cut_short *cut, int number, const struct settings *settings,
-                    pid_t command)
+void cut_short_note(struct cut_short *cut, int number, bool is_drained,
+                    const struct settings *settings, pid_t command)
 {
     bool marks_success = settings->once != NULL || settings->keep_ms > 0;
     if (!marks_success || cut->until == NEVER) {
@@ -23,7 +23,7 @@ void cut_short_note(struct cut_short *cut, int number, const struct settings *se
     if (number == SIGINT || number == SIGTERM) {
         *cut = (struct cut_short){number, NEVER};
     } else if ((signals_ignored_by(command) & SIGNAL_BIT(number)) == 0) {
-        *cut = (struct cut_short){number, clock_ms() + settings->grace_ms};
+        *cut = (struct cut_short){number, is_drained ? NEVER : clock_ms() + settings->grace_ms};
     }
 }
 

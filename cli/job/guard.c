@@ -38,6 +38,7 @@ struct watch {
     bool is_parent;       /* of the command                                      */
     int64_t pause_ms;     /* between two scans                                   */
     bool alone;           /* dlock has died                                      */
+    bool spares_workers;  /* --drain, until the job is to be ended               */
     bool got_term;
 };
 
@@ -112,7 +113,7 @@ static void read_own_signals(struct watch *watch)
     pid_t dlock = watch->guard.descendants.dlock;
     while (signals_next(&signal)) {
         if (signal.number == SIGTERM) {
-            if (!watch->got_term) {
+            if (!watch->got_term && !watch->spares_workers) {
                 note_detached(watch, 0);
             }
             watch->got_term = true;
@@ -136,6 +137,15 @@ static void reap_own_children(struct watch *watch)
     }
 }
 
+static void pass_term_on(struct watch *watch)
+{
+    if (watch->spares_workers && watch->wait_status < 0) {
+        relay_flush_to_leader(&watch->relay);
+    } else {
+        relay_flush(&watch->relay);
+    }
+}
+
 /* Sleeps until that time at the latest, and handles what has happened. */
 static void wait_for_events(struct watch *watch, int64_t until)
 {
@@ -145,7 +155,7 @@ static void wait_for_events(struct watch *watch, int64_t until)
     read_own_signals(watch);
     reap_own_children(watch);
     if (watch->relay.due_at != 0 && clock_ms() >= watch->relay.due_at) {
-        relay_flush(&watch->relay);
+        pass_term_on(watch);
     }
 }
 
@@ -190,6 +200,40 @@ static bool has_exited_alone(struct watch *watch)
     return !watch->is_parent && !descendants_has_command(&watch->guard.descendants);
 }
 
+/* Under --drain, after the command's exit: a signal that has cut the job short, although dlock does
+ * not count it; or 0. dlock never sees a TERM that only the guard got. And it does not count a
+ * signal that seems to be ignored, but the command may have handled it and left workers behind. */
+static int uncounted_signal(struct watch *watch)
+{
+    struct guard *guard = &watch->guard;
+    if (!guard->settings->drains || guard->orders.interrupted_by != 0) {
+        return 0;
+    }
+    if (watch->got_term) {
+        return SIGTERM;
+    }
+    if (guard->orders.drained_by == 0) {
+        return 0;
+    }
+
+    relay_flush(&watch->relay);   /* the witness is not a worker */
+    return descendants_running(&guard->descendants).count > 0 ? guard->orders.drained_by : 0;
+}
+
+/* The command has exited. True: it was interrupted, so its descendants must be ended. */
+static bool judge_exit(struct watch *watch)
+{
+    struct orders *orders = &watch->guard.orders;
+    int uncounted = uncounted_signal(watch);
+    if (uncounted != 0) {
+        orders->interrupted_by = uncounted;
+        send_news(watch, NEWS_CUT_SHORT, uncounted);
+    }
+
+    return orders->interrupted_by != 0 || orders->drained_by != 0 || watch->got_term ||
+           (watch->wait_status >= 0 && WIFSIGNALED(watch->wait_status));
+}
+
 /* True: the descendants must be ended. False: the command has exited by itself. */
 static bool watch_command(struct watch *watch)
 {
@@ -197,8 +241,7 @@ static bool watch_command(struct watch *watch)
     struct news reported = {.value = 0};
     while (clock_ms() < end_due(watch)) {
         if (guard->orders.finished || has_exited_alone(watch)) {
-            return guard->orders.interrupted_by != 0 || watch->got_term ||
-                   (watch->wait_status >= 0 && WIFSIGNALED(watch->wait_status));
+            return judge_exit(watch);
         }
         int stop = signal_that_stopped(guard->descendants.command);
         if (stop != 0 && watch->alone) {
@@ -344,7 +387,9 @@ static bool has_succeeded(const struct watch *watch)
  * descendants have survived. */
 static bool see_job_through(struct watch *watch)
 {
+    watch->spares_workers = watch->settings.drains;
     bool must_end = watch_command(watch);
+    watch->spares_workers = false;
     bool is_success = has_succeeded(watch);
 
     struct some left = {.count = 0};

@@ -30,6 +30,7 @@ struct orders {
     bool lost;
     bool finished;         /* dlock knows that the command has exited                   */
     int interrupted_by;    /* the signal after which no descendant may stay; 0 = none   */
+    int drained_by;        /* the last signal that --drain kept from the workers; or 0  */
     struct cut_short cut;
     dlocki_tool_tenure tenure;
 };
@@ -40,6 +41,7 @@ struct news {
         NEWS_STARTED,      /* value: the command's pid, or minus the errno of fork()    */
         NEWS_STOPPED,      /* value: the signal that has stopped the command            */
         NEWS_EXITED,       /* value: the command's wait status                          */
+        NEWS_CUT_SHORT,    /* value: the signal after which the job is no success       */
         NEWS_ENDING,       /* the guard ends the command, because the lock is not safe  */
         NEWS_OVERDUE,      /* the same, because of --max-hold                           */
         NEWS_DONE,         /* the guard exits; value: 1 if descendants survived KILL    */

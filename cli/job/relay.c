@@ -63,6 +63,11 @@ void relay_request(struct relay *relay)
     }
 }
 
+static bool is_term_owed(const struct relay *relay)
+{
+    return relay->due_at != 0 && relay->witnessed_at < relay->due_at - RELAY_GATHER_MS;
+}
+
 void relay_flush(struct relay *relay)
 {
     if (relay->witness != 0) {
@@ -72,9 +77,17 @@ void relay_flush(struct relay *relay)
         waitpid(relay->witness, &status, 0);
         relay_reaped(relay, relay->witness, status);
     }
-    if (relay->due_at != 0 && relay->witnessed_at < relay->due_at - RELAY_GATHER_MS) {
+    if (is_term_owed(relay)) {
         kill(-relay->group, SIGTERM);
         relay->delivered_at = clock_ms();
+    }
+    relay->due_at = 0;
+}
+
+void relay_flush_to_leader(struct relay *relay)
+{
+    if (is_term_owed(relay)) {
+        kill(relay->group, SIGTERM);
     }
     relay->due_at = 0;
 }

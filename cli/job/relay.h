@@ -17,7 +17,7 @@ enum { RELAY_GATHER_MS = 100 };   /* that moment */
 struct relay {
     pid_t group;
     pid_t witness;          /* 0 = none                                   */
-    int64_t due_at;         /* when relay_flush() is to be called         */
+    int64_t due_at;         /* when a requested TERM is to be passed on   */
     int64_t witnessed_at;   /* when TERM ended the witness                */
     int64_t delivered_at;   /* when the group last got TERM, from anyone  */
 };
@@ -33,5 +33,9 @@ void relay_request(struct relay *relay);
 
 /* Ends the witness, and passes a requested TERM on unless the group has just received one. */
 void relay_flush(struct relay *relay);
+
+/* For --drain: passes a requested TERM on to the group's leader alone. The witness stays, because
+ * the rest of the group is yet to get TERM. */
+void relay_flush_to_leader(struct relay *relay);
 
 #endif /* RELAY_H */

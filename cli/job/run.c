@@ -248,6 +248,9 @@ static void read_news(struct run *run)
             run->exited_first = !run->ending;
             command_exited(run, news.value);
             break;
+        case NEWS_CUT_SHORT:
+            run->guard.orders.interrupted_by = news.value;
+            break;
         case NEWS_ENDING:
             run->ending = run->guard.orders.lost = true;
             holder_tell_unrenewed(&run->holder);
@@ -424,14 +427,31 @@ static bool is_copy(struct run *run, const struct signal *signal)
 static void note_cut(struct run *run, int number)
 {
     if (signal_ends(number)) {
-        cut_short_note(&run->guard.orders.cut, number, run->holder.settings, run->command);
+        struct orders *orders = &run->guard.orders;
+        cut_short_note(&orders->cut, number, orders->drained_by == number, run->holder.settings,
+                       run->command);
         guard_send_orders(&run->guard);
     }
+}
+
+/* Where HUP, INT, QUIT or TERM goes, as a target for kill(). The terminal's signals are meant for
+ * the whole group. With --drain, the guard learns of the signal before the command can react. */
+static pid_t aim_request(struct run *run, const struct signal *signal)
+{
+    bool is_drained = run->holder.settings->drains && signal->origin == FROM_PROCESS;
+    if (!is_drained || !signal_is_request(signal->number)) {
+        return -run->command;
+    }
+
+    run->guard.orders.drained_by = signal->number;
+    guard_send_orders(&run->guard);
+    return run->guard.orders.finished ? -run->command : run->command;
 }
 
 static void pass_on(struct run *run, const struct signal *signal)
 {
     int number = signal->number;
+    pid_t target = aim_request(run, signal);
     if (signal->origin == FROM_KERNEL && (number == SIGINT || number == SIGQUIT)) {
         run->typed = number;
     }
@@ -459,11 +479,13 @@ static void pass_on(struct run *run, const struct signal *signal)
     case SIGTERM:
         /* The guard passes TERM on after a moment (relay.h). A stopped job must get it before it
          * continues, or it may stop again first. */
-        kill(run->guard.pid > 0 && !run->stopped ? run->guard.pid : -run->command, number);
+        kill(run->guard.pid > 0 && !run->stopped ? run->guard.pid : target, number);
         break;
     case SIGHUP:
     case SIGINT:
     case SIGQUIT:
+        kill(target, number);
+        break;
     case SIGTSTP:
     case SIGWINCH:
         kill(-run->command, number);

@@ -19,6 +19,7 @@ enum { LEASE_MIN_MS = 100, LEASE_MS = 30000, REMEMBER_MS = 86400000 };
 enum {
     OPTION_LEASE = 256,
     OPTION_GRACE,
+    OPTION_DRAIN,
     OPTION_ON_LOST,
     OPTION_JSON,
     OPTION_KEEP,
@@ -72,6 +73,7 @@ static const struct option names[] = {
     {"ttl", required_argument, NULL, OPTION_LEASE},
     {"keep", required_argument, NULL, OPTION_KEEP},
     {"grace", required_argument, NULL, OPTION_GRACE},
+    {"drain", no_argument, NULL, OPTION_DRAIN},
     {"max-hold", required_argument, NULL, OPTION_MAX_HOLD},
     {"on-lost", required_argument, NULL, OPTION_ON_LOST},
     {"o", required_argument, NULL, OPTION_ON_LOST},   /* these two are older than --once */
@@ -265,6 +267,9 @@ static bool read_holder_option(struct settings *settings, int option)
         return true;
     case OPTION_GRACE:
         settings->grace_ms = read_time(optarg, 0);
+        return true;
+    case OPTION_DRAIN:
+        settings->drains = true;
         return true;
     case OPTION_MAX_HOLD:
         settings->max_hold_ms = read_time(optarg, 1);

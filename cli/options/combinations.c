@@ -71,6 +71,9 @@ static void check_job(const struct settings *settings)
     if (settings->action != ACTION_RUN && (settings->keep_ms > 0 || settings->max_hold_ms > 0)) {
         usage("%s works only with a command", settings->keep_ms > 0 ? "--keep" : "--max-hold");
     }
+    if (settings->action != ACTION_RUN && settings->drains) {
+        usage("--drain works only with a command");
+    }
     if (settings->keep_ms > DLOCK_EXPIRY_MAX_MS) {
         usage("--keep must be at most 30 days");
     }

@@ -30,6 +30,8 @@ static const char help[] =
     "      --on-lost WHAT  if the lock is lost: term (default), kill or ignore\n"
     "      --grace TIME    time from TERM to KILL (default: 1/4 lease, at most 5s);\n"
     "                      more than 1/2 lease applies only while renewals succeed\n"
+    "      --drain         signal only COMMAND: use it for a service that stops its\n"
+    "                      own workers, but not for a script of several steps\n"
     "  -o, --close         no message about processes that COMMAND leaves running\n"
     "      --no-scripts    if the server has no Lua;  --insecure: skip TLS checks\n"
     "  -v, --verbose;  -h, --help;  -V, --version;  --json (for status and doctor)\n"

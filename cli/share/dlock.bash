@@ -16,7 +16,7 @@ _dlock()
     local options='--url --nonblock --wait --conflict-exit-code --command --lease --keep --on-lost
         --grace --shared --exclusive --holders --no-scripts --insecure --json --verbose --help
         --version --match --watch --prometheus --max-locks --force --url-file --label --max-hold
-        --once --remember --forget
+        --once --remember --forget --drain
         --reenter --password-file --close -o -u -n -w -E -c -s -x -v -h -V'
     [[ $word != = ]] || word=
     [[ $before != = ]] || before=${COMP_WORDS[COMP_CWORD - 2]}

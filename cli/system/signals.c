@@ -165,10 +165,14 @@ int signal_that_stopped(pid_t child)
     return info.si_pid != 0 ? info.si_status : 0;
 }
 
+bool signal_is_request(int number)
+{
+    return number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM;
+}
+
 bool signal_ends(int number)
 {
-    return (number == SIGHUP || number == SIGINT || number == SIGQUIT || number == SIGTERM) &&
-           inherited[number].sa_handler != SIG_IGN;
+    return signal_is_request(number) && inherited[number].sa_handler != SIG_IGN;
 }
 
 bool signal_stop(pid_t target, int number)

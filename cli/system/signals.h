@@ -46,7 +46,10 @@ void signals_restore(void);
 /* The signal that has stopped this child; 0 if it is not stopped, or not our child. */
 int signal_that_stopped(pid_t child);
 
-/* Is it HUP, INT, QUIT or TERM, and was it not inherited as ignored? */
+/* Is it HUP, INT, QUIT or TERM? */
+bool signal_is_request(int number);
+
+/* Is it one of these four, and was it not inherited as ignored? */
 bool signal_ends(int number);
 
 /* Sends the signal to the other processes of this process's group. */

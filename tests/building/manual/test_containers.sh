@@ -85,6 +85,11 @@ for sample in Dockerfile CronJob Deployment; do
     check "$sample: the lock is released" is "$(redis exists "$key")" 0
 done
 
+for sample in Dockerfile Deployment; do
+    run 60 /usr/bin/python3 tests/building/manual/container.py "$sample" none
+    check "$sample: a service drains" says ' --drain '
+done
+
 pod failing CronJob
 check 'CronJob: an interrupted job runs again' works failing
 pod second CronJob

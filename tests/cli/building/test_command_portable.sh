@@ -11,6 +11,7 @@ set -u
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/command/command.sh
 . tests/harness/command/family.sh
+. tests/harness/command/service.sh
 
 builds() {
     ${CC:-cc} -DPORTABLE_ONLY -Wall -Wextra -Werror -I. "$@" -lhiredis -lssl -lcrypto -lpthread \
@@ -42,6 +43,16 @@ kill -s KILL "$(guard)" "$running"
 ends
 check 'dlock and its guard killed: the group gets TERM' until_true 20 all_are_in terms
 rm -f "$work"/h*/go
+
+serves "$dlock" --drain
+until_true 20 eval '[ -n "$(witness)" ]'
+kill "$running"
+check '--drain: TERM reaches only the command' eval 'gets service TERM && worker_is_spared'
+kill -s STOP "$running"
+kill -s KILL "$(guard)" "$running"
+ends
+check '--drain, then dlock and its guard killed: the worker gets TERM' gets worker TERM
+both_quit
 
 run 20 "$dlock" left sh -c 'sleep 600 & echo $! >"$work/left"; exit 3'
 check 'the command exits: its status passes, and its children go on' \

@@ -11,6 +11,7 @@ set -u
 dlock=$(realpath "${1:?usage: sh tests/cli/processes/test_command_terminal.sh PROGRAM}")
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/command/command.sh
+. tests/harness/command/service.sh
 
 run 100 python3 tests/cli/processes/early_key.py "$dlock"
 check 'Ctrl-C just as the command starts ends a script' is "$status" 0
@@ -209,6 +210,26 @@ check 'an INT that the command sends to its group is not typed' shows '^went on$
 locks 'echo "<$($dlock $key head -n 1)>"\n'
 keys 'typed\n'
 check 'a command in $(...) can read the terminal' shows '^<typed>$'
+
+# drains [REST-OF-THE-LINE]
+drains() {
+    fresh_home
+    locks "TMPDIR=$home \$dlock --drain --lease 600 --grace 300 \$key python3 $service ${1-}\n"
+    has_started
+}
+for rest in '' '| cat'; do
+    drains "$rest"
+    keys '\003'
+    check "--drain: Ctrl-C reaches the worker${rest:+, in a pipeline too}" gets worker INT
+    both_quit
+done
+drains
+keys '\032'
+shows 'Stopped'
+keys 'kill %%%%\n'
+check '--drain: a stopped job continues, and only the command gets TERM' \
+    eval 'gets service TERM && worker_is_spared'
+check '--drain: its worker is ended before the release' worker_is_ended
 
 # What ignores TERM would go on if somebody let it.
 for case in 'the job is stopped for longer than the lease' \

@@ -1,0 +1,226 @@
+#!/bin/sh
+# With --drain, a request to stop or reload reaches only the command, and its workers still end with
+# the lock. test_command_terminal.sh has the keys and a stopped job.
+#
+#     sh tests/cli/processes/test_command_drain.sh build/debug/dlock
+# shellcheck disable=SC2016,SC2034 # many strings are for eval, or for other shells
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/cli/processes/test_command_drain.sh PROGRAM}")
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/command/command.sh
+. tests/harness/command/later.sh
+. tests/harness/command/service.sh
+
+# If this script ends early, TERM would not end the service.
+trap '[ -z "$running" ] || { both_quit; kill -s KILL "$running"; }; tidy' EXIT
+
+drains() { serves "$dlock" --drain --lease 600 --grace 300; }
+# tells SIGNAL: it goes to dlock, and reaches only the service.
+tells() { kill -s "$1" "$running" && gets service "$1" && worker_is_spared; }
+stops() { both_quit && ends; }
+
+# ------------------------------------------------------------------------------- who gets a signal
+
+for signal in HUP INT QUIT TERM; do
+    drains
+    check "$signal reaches only the command" tells $signal
+    check "$signal: what the command leaves is ended before the release" worker_is_ended 3
+    ends
+    check "$signal: the status is that of the command" is "$status" 3
+
+    serves "$dlock"
+    kill -s $signal "$running"
+    check "without --drain, $signal reaches the worker" gets worker $signal
+    stops
+done
+
+drains
+tells TERM
+kill "$running"
+check 'a second TERM spares the worker too' eval 'gets service "TERM TERM" && worker_is_spared'
+stops
+
+drains
+kill -s WINCH "$running"
+until_true 20 grep -q WINCH "$home/service.signals"
+quits service
+ends
+check 'a command that exits by itself leaves its worker' eval 'says "has left" && worker_is_spared'
+quits worker
+
+serves "$dlock" --drain --grace 0.1
+tells HUP
+quits service
+ends
+check 'a worker that stays gets KILL' eval 'has_exited "$(process_of worker)" && free'
+
+start "$dlock" --drain detached sh -c 'setsid sleep 600 & trap "kill $!; wait $!; exit" TERM
+    until [ "$(cat /proc/$!/comm)" = sleep ]; do sleep 0.1; done; echo ready >&2; wait'
+until_true 20 says ready
+end TERM
+check 'dlock does not claim a worker that the command has stopped' not says dlock:
+
+# ------------------------------------------------------------------- what reaches every process
+
+drains
+tells TERM
+"$dlock" break "$key"
+check 'a lost lock reaches a worker that drains' gets worker TERM
+stops
+check 'a lost lock: status 75' is "$status" 75
+
+drains
+tells TERM
+end KILL
+check 'a killed dlock reaches a worker that drains' eval 'gets worker TERM && held'
+both_quit
+check 'a killed dlock: the guard releases the lock' until_true 20 free
+
+drains
+tells TERM
+guard=$(guard)
+kill -s STOP "$running"
+kill -s KILL "$guard" "$running"
+ends
+check 'so does a dlock that is killed with its guard' gets worker TERM
+both_quit
+
+serves "$later" --drain --lease 3000 --max-hold 600
+tells TERM
+passes 600
+kill -s CONT "$(guard)"   # so that it looks at the clock
+check '--max-hold reaches a worker that drains' gets worker TERM
+stops
+
+serves "$dlock" --drain --lease "$(stretched 2)"
+tells TERM
+kill -s STOP "$running"
+check 'without renewals, the worker has ended before the next holder begins' \
+    timeout 200 "$dlock" "$key" sh -c '! grep -qs "^State:.[^Z]" "$0"' \
+    "/proc/$(process_of worker)/status"
+kill -s CONT "$running"
+ends
+
+# ------------------------------------------------------------------------ dlock or its guard dies
+
+for signal in HUP TERM; do
+    drains
+    guard_killed
+    check "a new guard: $signal reaches only the command" tells $signal
+    check "a new guard: the worker is ended after $signal" worker_is_ended
+    ends
+done
+drains
+tells HUP
+guard_killed
+check 'a new guard knows of an earlier HUP' worker_is_ended
+ends
+
+serves nohup "$dlock" --drain --grace 300 --on-lost ignore --keep 3000
+tells HUP
+end KILL
+check '--on-lost ignore, dlock killed: the guard ends the worker, and keeps nothing' worker_is_ended
+
+# ------------------------------------------------------------------------------ --keep and --once
+
+is_done() { is "$(redis get "{$key}:once:job")" 'done'; }
+is_marked() { is_done || held; }
+for options in '--once job' '--keep 3000'; do
+    # shellcheck disable=SC2086 # words
+    set -- "$dlock" --drain --grace 0.1 $options
+    name=${options% *}
+
+    serves "$@"
+    stops
+    check "$name: a job without a signal is a success" is_marked
+
+    for signal in HUP TERM; do
+        serves "$@"
+        tells $signal
+        quits worker
+        sleep 0.2
+        stops
+        check "$name: no success after $signal, however long the job drains" \
+            eval '! is_marked && says interrupted'
+    done
+
+    serves "$@"
+    kill "$(guard)"
+    gets service TERM
+    stops
+    check "$name: nor after a TERM that only the guard got" not is_marked
+
+    serves nohup "$@"
+    tells HUP
+    quits worker
+    until_true 20 has_exited "$(process_of worker)"
+    stops
+    check "$name: under nohup, a job that reloads is a success" is_marked
+
+    serves nohup "$@"
+    tells HUP
+    quits service
+    ends
+    check "$name: but not if the guard has to end its worker" \
+        eval '! is_marked && has_exited "$(process_of worker)"'
+done
+
+# -------------------------------------------------------------------------------------- --reenter
+
+key=outer
+start "$dlock" --drain --lease 600 --grace 300 $key "$dlock" --reenter $key python3 "$service"
+has_started
+check "--reenter: the enclosing dlock's --drain applies" eval 'tells TERM && worker_is_ended'
+ends
+start "$dlock" $key "$dlock" --reenter --drain $key python3 "$service"
+has_started
+kill "$running"
+check '--reenter: that of the inner dlock does not' gets worker TERM
+stops
+serves "$dlock" outer "$dlock" --drain --lease 600 --grace 300
+check 'two locks: only the inner dlock needs --drain' eval 'tells TERM && worker_is_ended'
+ends
+
+# -------------------------------------------------------------------- process 1, and without /proc
+
+# The sanitizers need /proc when dlock starts, so the command hides it.
+cat >"$work/hide" <<'END'
+mount -t tmpfs none /proc
+exec "$@"
+END
+only_child() { children "$1" | tr -cd '0-9\n'; }
+
+# confined NAME PROC UNSHARE...: PROC is "env" to keep /proc.
+confined() {
+    name=$1 proc=$2
+    shift 2
+    for signal in HUP TERM; do
+        key=confined$homes
+        # shellcheck disable=SC2086 # words
+        start env --default-signal ASAN_OPTIONS=detect_leaks=0 "$@" \
+            "$dlock" --drain --lease 600 --grace 300 "$key" $proc python3 "$service"
+        has_started
+        first=$running
+        case $* in *--pid*) first=$(only_child "$running") ;; esac
+        leader=$(children "$(only_child "$first" | head -n 1)" | named -l service.py)
+
+        kill -s $signal "$first"
+        check "$name: $signal reaches only the command" \
+            eval 'gets service $signal && is_spared "$(only_child "$leader")"'
+        check "$name: the worker is ended after $signal" worker_is_ended
+        ends
+    done
+}
+set -- unshare --mount
+[ "$(id -u)" = 0 ] || set -- "$@" --map-root-user
+if "$@" --pid --fork --mount-proc true 2>"$out"; then
+    confined 'process 1' env "$@" --pid --kill-child --mount-proc
+    confined 'process 1 without /proc' "sh $work/hide" "$@" --pid --kill-child
+    confined 'without /proc' "sh $work/hide" "$@"
+else
+    echo "# skipped: process 1 and /proc, because this host allows no namespace: $(cat "$out")"
+fi
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
