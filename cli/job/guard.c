@@ -200,6 +200,20 @@ static bool has_exited_alone(struct watch *watch)
     return !watch->is_parent && !descendants_has_command(&watch->guard.descendants);
 }
 
+/* What a command that has exited by itself leaves running. A process that only finishes its output,
+ * like the tee of `exec > >(tee log)`, gets a moment for that, but not beyond `limit`. */
+static struct some find_leftovers(struct watch *watch, int64_t limit)
+{
+    int64_t until = earlier(clock_ms() + LINGER_MS, limit);
+    while (true) {
+        struct some left = descendants_running(&watch->guard.descendants);
+        if (left.count == 0 || clock_ms() >= until) {
+            return left;
+        }
+        wait_for_events(watch, earlier(until, clock_ms() + SCAN_MS));
+    }
+}
+
 /* Under --drain, after the command's exit: a signal that has cut the job short, although dlock does
  * not count it; or 0. dlock never sees a TERM that only the guard got. And it does not count a
  * signal that seems to be ignored, but the command may have handled it and left workers behind. */
@@ -217,7 +231,7 @@ static int uncounted_signal(struct watch *watch)
     }
 
     relay_flush(&watch->relay);   /* the witness is not a worker */
-    return descendants_running(&guard->descendants).count > 0 ? guard->orders.drained_by : 0;
+    return find_leftovers(watch, end_due(watch)).count > 0 ? guard->orders.drained_by : 0;
 }
 
 /* The command has exited. True: it was interrupted, so its descendants must be ended. */
@@ -360,20 +374,6 @@ static bool await_survivors(struct watch *watch)
     }
 }
 
-/* What a command that has exited by itself leaves running. A process that only finishes its output,
- * like the tee of `exec > >(tee log)`, gets a moment for that. */
-static struct some find_leftovers(struct watch *watch)
-{
-    int64_t until = clock_ms() + LINGER_MS;
-    while (true) {
-        struct some left = descendants_running(&watch->guard.descendants);
-        if (left.count == 0 || clock_ms() >= until) {
-            return left;
-        }
-        wait_for_events(watch, earlier(until, clock_ms() + SCAN_MS));
-    }
-}
-
 /* Call before the guard begins to end the job. */
 static bool has_succeeded(const struct watch *watch)
 {
@@ -399,7 +399,7 @@ static bool see_job_through(struct watch *watch)
     } else {
         relay_flush(&watch->relay);
         if (!watch->settings.may_leave) {
-            left = find_leftovers(watch);
+            left = find_leftovers(watch, NEVER);
         }
     }
 

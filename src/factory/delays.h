@@ -36,7 +36,8 @@ static void dlocki_delayed_insert(dlock_factory *factory, dlocki_debt *debt)
 static void dlocki_owe_at(const dlocki_record *lock, int64_t at)
 {
     dlocki_node *node = lock->_home;
-    dlocki_debt *debt = lock->_expired_by > at ? dlocki_owe(lock, 0) : NULL;
+    bool is_owed = lock->_expired_by > at && !lock->_was_adopted;
+    dlocki_debt *debt = is_owed ? dlocki_owe(lock, 0) : NULL;
     if (debt == NULL) {
         return;
     }
@@ -68,8 +69,8 @@ static bool dlocki_is_delayed_for(const dlocki_debt *debt, const dlocki_record *
     return debt->delayed_at != NULL && strcmp(debt->owner, lock->_owner) == 0;
 }
 
-/* Call before the handle adopts its owner, or releases it and so should find the lock. A release
- * that was sent comes ahead of that call. It only loses its owner, so that it is not repeated. */
+/* Call before a call of the handle that should find the lock. A release that was sent comes ahead
+ * of that call. It only loses its owner, so that it is not repeated. */
 static void dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record *lock)
 {
     DLOCKI_EACH_DEBT (debt, factory->delayed.first) {
@@ -87,4 +88,14 @@ static void dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record 
             }
         }
     }
+}
+
+/* Call before the handle adopts its owner. The former handle may not have made its debt yet. */
+static void dlocki_adoption_note(dlock_factory *factory, const dlocki_record *adopter)
+{
+    const dlocki_list *chain = dlocki_owner_chain(&factory->handles, adopter->_owner);
+    DLOCKI_EACH_LOCK (lock, _in_owners, chain->first) {
+        lock->_was_adopted = lock->_was_adopted || strcmp(lock->_owner, adopter->_owner) == 0;
+    }
+    dlocki_delayed_withdraw(factory, adopter);
 }

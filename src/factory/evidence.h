@@ -38,8 +38,8 @@ static bool dlocki_has_spoken(const dlocki_node *node)
 }
 
 /* A gateway that restarts lacks its routes and certificates for a while. That looks like a mistake
- * in the URL, unless the URL has worked: this link has had a reply, or another node of a cluster has
- * served a lock. A sentinel's reply or a redirection says nothing about the master's TLS. */
+ * in the URL, unless the URL has worked: this link has had a reply, or another node of a cluster
+ * has served a lock. A sentinel's reply or a redirection says nothing about the master's TLS. */
 static bool dlocki_tls_may_recover(const dlocki_link *link)
 {
     bool has_worked = link->spoke;

@@ -5,9 +5,9 @@
  * An alert that is not listed is a refusal, because a peer that sends one is alive. An errno that
  * is not listed is an outage, because systems have many more for a broken network.
  *
- * An alert that is a refusal gives the code REFUSED, and dlocki_tls_may_recover says whether it ends
- * a wait. An errno never gives that code, so waits go on: a server that restarts sets the rights of
- * its unix socket a moment after it creates the socket. */
+ * An alert that is a refusal gives the code REFUSED, and dlocki_tls_may_recover says whether it
+ * ends a wait. An errno never gives that code, so waits go on: a server that restarts sets the
+ * rights of its unix socket a moment after it creates the socket. */
 #pragma once
 #include "base/config.h"
 #include "base/kernel.h"

@@ -166,6 +166,14 @@ for options in '--once job' '--keep 3000'; do
         eval '! is_marked && has_exited "$(process_of worker)"'
 done
 
+key=filtered
+start nohup "$dlock" --drain --once job $key bash -c 'exec > >(cat >/dev/null; sleep 0.1; echo end)
+    echo ready >&2; until [ -e "$0" ]; do sleep 0.05; done' "$work/may-end"
+until_true 20 says ready
+kill -s HUP "$running" && sleep 0.3 && : >"$work/may-end"
+ends
+check 'under nohup, a filter of the output may finish' eval 'says end && is_done'
+
 # -------------------------------------------------------------------------------------- --reenter
 
 key=outer

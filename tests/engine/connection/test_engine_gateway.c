@@ -1,4 +1,4 @@
-/* A gateway that restarts refuses TLS for a while. Once a server has answered, that ends no wait. */
+/* A gateway that restarts refuses TLS for a while. After a first reply, that ends no wait. */
 #define _GNU_SOURCE
 #define DLOCK_TLS
 #include "tests/engine/cluster/cluster.h"
@@ -242,6 +242,26 @@ TEST(a_quorum_whose_majority_refuses_is_no_outage_if_the_other_server_is_down)
     }
 }
 
+/* No attempt sees both refusals, because the first refusal and the outage end it. */
+TEST(a_quorums_refusals_count_together_even_if_one_is_always_late)
+{
+    works_again(setup_begin(QUORUM), "k");
+    run(SETTLE);
+    gateway_alerts(3, SSL_AD_UNRECOGNIZED_NAME);
+    run(SETTLE);
+    struct call *first = ask_for(0, ONCE);
+    assert_fails(RECONNECT, first, DLOCK_REFUSED);
+    several_kill(2);
+    server_at(1)->delay_ms = SLOW;
+
+    struct call *call = ask_for(0, WITH(.wait_ms = 2 * RESTART, .fail_open = true));
+    run(SLOW / 2);
+    several_kill(1);
+    assert_false(within(2 * RESTART, call));
+    assert_int_equal(call->told, 1);
+    setup_end();
+}
+
 TEST(a_single_attempt_during_a_gateways_restart_is_refused)
 {
     for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {
@@ -344,7 +364,7 @@ TEST(an_alert_that_blames_the_clients_certificate_ends_a_wait)
 }
 
 /* The first address is the only server, the master, the URL's node, or one of the quorum's. The
- * replies of a sentinel, of a node without the key, or of a minority do not vouch for the others. */
+ * replies of a sentinel, of a node without the key, or of a minority vouch for no other. */
 TEST(a_refusal_at_the_first_contact_ends_a_wait)
 {
     static const int strangers[SETUPS] = {ALL, 1, ~1, ~1};

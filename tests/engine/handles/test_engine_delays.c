@@ -477,6 +477,25 @@ TEST(a_failed_delayed_release_leaves_a_lock_that_was_adopted_since)
     }
 }
 
+TEST(a_failed_delayed_release_leaves_a_lock_that_another_handle_has_adopted)
+{
+    static void (*const ends[])(dlock_lock *) = {dlock_abandon, stays};
+    for (size_t i = 0; i < 2 * COUNT(ends); i++) {
+        dlock_options options = setup_begin(ONE_SERVER);
+        options.on_lost = i % 2 == 0 ? ignore_loss : NULL;
+        dlock_lock first = DLOCK_INIT;
+        owe_release(&first, options);
+
+        dlock_lock second = DLOCK_INIT;
+        assert_yes(dlock_adopt(the_crowd.factories[0], &second, "k", dlock_owner(&first), NULL),
+                   &second);
+        ends[i / 2](&first);
+        run(2 * BRIEF);
+        assert_int_equal(keepers(0), 1);
+        factory_close();
+    }
+}
+
 TEST(nothing_is_owed_for_a_lease_that_ends_before_the_delay)
 {
     const dlock_options options = setup_begin(ONE_SERVER);

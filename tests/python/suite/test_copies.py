@@ -1,5 +1,6 @@
 """Copies of a Mutex: which connections they use, and which close() reaches them."""
 import copy
+import gc
 import pickle
 import threading
 
@@ -176,3 +177,21 @@ def test_a_fork_without_hooks_closes_the_shared_connections_of_the_parent(locks,
     monkeypatch.setattr(dlock._locks, "process_number", lambda: -1)
     used(unused)
     pytest.raises(dlock.Closed, dlock._native.Handle(parents).inspect, b"key")
+
+
+class Service:
+    def __init__(self, locks):
+        self.locks, self.mutex, self.cycle = locks, locks.lock("key"), self
+
+    def __del__(self):
+        self.locks.close()
+
+
+def test_a_close_in_a_collected_cycle_reaches_its_own_mutex_and_no_other(locks, server):
+    mutex = unpickled(Service(dlock.Locks(server.url))).mutex
+    gc.collect()  # clears weak references before it runs __del__()
+    pytest.raises(dlock.Closed, used, mutex)
+
+    other = used(unpickled(dlock.Locks(server.url).lock("key")))
+    pytest.raises(dlock.Closed, used, mutex)
+    used(other)
