@@ -97,8 +97,8 @@ static dlock_factory *setup_begin(enum setup setup)
     static const char *const urls[SETUPS] = {
         "rediss://model", "rediss+sentinel://s0/led?tls_server_name=model",
         "rediss+cluster://s0?tls_server_name=model",
-        "rediss://s0?tls_server_name=model rediss://s1?tls_server_name=model "
-        "rediss://s2?tls_server_name=model"};
+        ("rediss://s0?tls_server_name=model rediss://s1?tls_server_name=model "
+         "rediss://s2?tls_server_name=model")};
     if (setup == QUORUM) {
         quorum_begin("...", 0);
     } else if (setup == CLUSTER) {
