@@ -284,6 +284,25 @@ static bool fails_open_without_a_login(struct world *world, bool excuse)
     return world->broken;
 }
 
+static bool calls_a_round_busy(struct world *world, bool excuse)
+{
+    struct server *server = &world->servers[0];
+    struct client *client = &world->clients[0];
+    struct hand *hand = &client->round_hands[0];
+    *hand = (struct hand){.client = client, .lock = client->hands[0].lock, .doing = ASKING};
+    lock_pretend(hand, OWNER);
+
+    if (excuse) {
+        server_obey(world, server, 3, (const char *const[]){"SET", "round1", "an earlier owner"});
+    }
+    server_obey(world, server, 4, (const char *const[]){"SET", "round1", OWNER, "NX"});
+
+    const struct order order = {.command = COMMAND_SET, .key = -1, .owner = OWNER};
+    struct scene scene = {0};
+    judge_after(world, server, connection_open(world), &order, &scene);
+    return hand->refusals == 0;
+}
+
 const struct trial result_trials[] = {
     {succeeds_at_once, "the first release that returns true has found its lock"},
     {uses_a_closed_connection, "the end of the connection that hides a loss was not yet visible"},
@@ -295,6 +314,7 @@ const struct trial result_trials[] = {
     {reports_a_loss_in_a_delay, "the lock of a delayed release was gone before the delay ended"},
     {reports_a_lost_share, "the stored share that it reports as lost was no longer valid"},
     {fails_open_without_a_login, "the wait that fails open is too short to hear a refusal"},
+    {calls_a_round_busy, "an earlier owner still holds the key of a round that is busy"},
     {NULL, NULL},
 };
 
