@@ -2,6 +2,11 @@
 #ifndef BENCH_TIMEOUTS_H
 #define BENCH_TIMEOUTS_H
 
+#ifndef DLOCK_IMPLEMENTATION /* a linter or an editor reads this file alone */
+#define DLOCK_IMPLEMENTATION
+#include "dlock.h"
+#endif
+
 #include "crowds.h"
 
 #include <cmath>
