@@ -95,12 +95,25 @@ static void note_success(struct world *world, struct socket *socket, const struc
     }
 }
 
+/* A reply is useless after the lease that its command asks for. So it times out by then. */
+static void note_overdue_reply(struct world *world, struct socket *socket,
+                               const struct order *order)
+{
+    const struct hand *hand = hand_of(world, order->owner);
+    bool has_waited = socket->route.logs_in_slowly && world->now <= socket->up.held_until + MS;
+    if (hand != NULL && has_waited && order->command != COMMAND_GIVE_BACK &&
+        world->now - socket->connects_at > hand->options.expiry_ms * MS) {
+        socket->route.overdue_at = world->now;
+    }
+}
+
 void judge_harm_reply(struct world *world, struct socket *socket, const struct order *order,
                       const char *reply)
 {
     if (order->command == COMMAND_OTHER || !socket->open || socket->server >= SERVERS) {
         return;
     }
+    note_overdue_reply(world, socket, order);
 
     /* "Not held" does not confirm a remembered address. */
     bool acquires = order->command == COMMAND_ASK || order->command == COMMAND_SET;
@@ -119,6 +132,16 @@ void judge_harm_reply(struct world *world, struct socket *socket, const struct o
 }
 
 /* ---------------------------------------------------------------------------------- slow logins */
+
+/* After a reply has timed out, the addresses share the time of the next attempt. */
+static void note_timeout(struct world *world, const struct socket *socket)
+{
+    struct knowledge *knowledge = &world->clients[socket->client].knowledge;
+    int64_t overdue_at = socket->route.overdue_at;
+    if (overdue_at != 0 && world->now <= overdue_at + longest_trip_us(world)) {
+        knowledge->misled_until = most(knowledge->misled_until, world->now + SECOND);
+    }
+}
 
 /* Only the addresses after a useless one may get less than the whole timeout. */
 static void judge_slow_login(struct world *world, const struct socket *socket)
@@ -190,6 +213,7 @@ void judge_harm_close(struct world *world, const struct socket *socket)
         scout_ends(world, socket);
     } else {
         judge_slow_login(world, socket);
+        note_timeout(world, socket);
     }
 }
 

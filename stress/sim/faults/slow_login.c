@@ -42,5 +42,7 @@ void slow_login_apply(struct world *world, struct socket *socket)
         world->clients[socket->client].works_since[socket->server] = 0;
         hinder_dial(world, socket->client, socket->server, until);
         world->counts->harm.slow_logins++;
+    } else if (socket->route.role == ROLE_MESSAGES) {
+        world->clients[socket->client].awaits_inbox_until[socket->server] = until;
     }
 }

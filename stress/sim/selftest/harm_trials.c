@@ -266,6 +266,37 @@ static bool skips_a_later_login(struct world *world, bool excuse)
     return gives_up_a_login(world, 333 * MS);
 }
 
+/* A login of 600 ms delays an acquire with this lease. The client then closes the connection. */
+static bool skips_a_login_after(struct world *world, int64_t expiry_ms, int64_t closes_after_us)
+{
+    struct client *client = &world->clients[0];
+    struct hand *hand = &client->hands[0];
+    client->hand_count = 1;
+    *hand = (struct hand){.client = client, .lock = &client->locks[0], .doing = ASKING};
+    hand->options.expiry_ms = expiry_ms;
+    lock_pretend(hand, OWNER);
+
+    world->names.pods[0] = (struct pod){.slow_until = NEVER, .login_us = 600 * MS};
+    struct socket *socket = dial(world, (struct address){0}, ROLE_COMMANDS);
+    world->now = socket->up.held_until;
+    socket->route.has_lock_commands = true;
+    judge_harm_reply(world, socket, &(struct order){.command = COMMAND_ASK, .owner = OWNER}, ":1");
+
+    world->now += closes_after_us;
+    give_up(world, socket);
+    return gives_up_a_login(world, 333 * MS);
+}
+
+static bool skips_a_login_after_a_short_lease(struct world *world, bool excuse)
+{
+    return skips_a_login_after(world, excuse ? 590 : 610, 0);
+}
+
+static bool skips_a_login_after_a_close(struct world *world, bool excuse)
+{
+    return skips_a_login_after(world, 590, excuse ? 0 : 100 * MS);
+}
+
 /* --------------------------------------------------------------------------------------- scouts */
 
 /* The name moves. Before each acquire at the old address, a scout sends this to the new one. */
@@ -325,6 +356,9 @@ const struct trial harm_trials[] = {
     {skips_a_login, "the slow login that it gives up has had the whole timeout"},
     {drops_an_attempt, "the connection that it gives up has not begun its slow login"},
     {skips_a_later_login, "the slow login that it gives up early follows a frozen address"},
+    {skips_a_login_after_a_short_lease, "the login before has outlasted the lease of an acquire"},
+    {skips_a_login_after_a_close,
+     "the reply to that acquire was overdue when it closed the socket"},
     {stays_at_the_same_server, "the new address that it does not move to sees its subscription"},
     {stays_away_from_a_replica, "the new address that it does not move to is a replica"},
     {locks_on_a_connection, "the connection on which it acquires is not a scout"},

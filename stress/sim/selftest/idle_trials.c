@@ -318,6 +318,18 @@ static bool is_absent_after_a_grant(struct world *world, bool excuse)
     return sleeps_after_confirming(hand, 5000);
 }
 
+static bool awaits_an_inbox(struct world *world, bool excuse)
+{
+    struct client *client = waiter_begin(world, LONG_MS, 1)->client;
+    world->names.pods[0] = (struct pod){.slow_until = NEVER, .login_us = 600 * MS};
+    struct socket *inbox = &world->sockets[net_connect(client, 0, false)];
+    inbox->route.role = ROLE_MESSAGES;
+    slow_login_apply(world, inbox);
+
+    script_run(world, 0, 20);
+    return sleeps_for(world, excuse ? 600 : 620);
+}
+
 static bool awaits_a_sentinel(struct world *world, bool excuse)
 {
     waiter_begin(world, LONG_MS, 1);
@@ -358,6 +370,7 @@ const struct trial idle_trials[] = {
     {keeps_its_pace_after_a_grant, "its options allow that long a pause after a confirmation"},
     {backs_off_after_a_grant, "it backs off for at most a second after a failed confirmation"},
     {is_absent_after_a_grant, "it has been stopped since its pause after a confirmation ended"},
+    {awaits_an_inbox, "its new inbox is still logging in"},
     {awaits_a_sentinel, "it holds back its ask for a sentinel whose socket is silent"},
     {cannot_ask, "a fault since its last ask has kept it from the free lock"},
     {NULL, NULL},
