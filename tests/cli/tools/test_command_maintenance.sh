@@ -34,7 +34,7 @@ moving() {
     ln -s "$(home_of "$SERVER")/socket" "$work/name"
 }
 move_name() {
-    "$dlock" -n "late:$key" touch "$work/moving.stolen" # the new server would not know of it
+    "$dlock" -n "late:$key" touch "$work/moving.stolen" || : # the new server would not know of it
     ln -sf "$(home_of "$NEW")/socket" "$work/name"
 }
 stop() { halt "$1" && echo "$1" >>"$work/moving.restarted"; }
@@ -95,7 +95,7 @@ quorum() {
     sleep $((ABSTAIN_S + 1))
 }
 
-# steps HEADING: the page's loops have no limit, so they end when this script has ended.
+# steps HEADING: the page's loops end early if this script has ended.
 steps() (
     sleep() { { [ -d "$work" ] && env sleep "$1"; } || exit; }
     eval "$(documented Maintenance)"
@@ -118,7 +118,7 @@ upgrade() {
         # After its resync, the old master is to take seconds for its new AOF, and ignore TERM.
         [ "$name $(wc -l <"$work/$name.restarted")" != 'sentinel 5' ] ||
             ask "$old_master" config set rdb-key-save-delay 700000
-        "$dlock" -n --lease 5 "$key" touch "$work/$name.stolen"
+        "$dlock" -n --lease 5 "$key" touch "$work/$name.stolen" || :
     }
     steps "$2"
     is_busy "$DLOCK_URL" && [ ! -e "$work/client.$name.rival" ] && [ ! -e "$work/$name.stolen" ] &&

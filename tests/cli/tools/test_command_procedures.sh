@@ -1,0 +1,112 @@
+#!/bin/sh
+# The steps of docs/maintenance.md stop without harm if a server is not prepared, and the complete
+# user of docs/operations.md can do everything.
+#
+#     sh tests/cli/tools/test_command_procedures.sh build/debug/dlock
+# shellcheck disable=SC2016,SC2154 # strings for other shells; variables of the harness
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/cli/tools/test_command_procedures.sh PROGRAM}")
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/command/command.sh
+. tests/harness/command/restarts.sh
+
+plain='save ""
+repl-diskless-sync no'
+
+# steps HEADING VARIABLE=VALUE...: the operator's own commands only say that they have run.
+steps() {
+    script="restart() { echo restarted; }; move_name() { echo moved; }; stop() { :; }
+$(documented Maintenance)
+$(documented "$1")"
+    shift
+    run 200 env "$@" sh -c "$script"
+}
+stops_with() { is "$status" 1 && says "stopped: $1" && ! says restarted && ! says moved; }
+grants() { "$dlock" -u "$1" -w 20 orders:1 true; }
+
+# ------------------------------------------------------------------------------------- upgrades
+
+serve "$plain"
+steps 'One server' SERVER="$url"
+check 'one server without appendonly is not restarted' stops_with 'info does not show aof_enabled:1'
+
+steps 'A cluster' MASTER="$url" REPLICA="$url"
+check 'a node outside a working cluster is not restarted' stops_with 'cluster info does not show'
+
+steps 'A Sentinel set-up' SENTINELS="$url" NAME=main REPLICAS= MASTER="$url"
+check 'a sentinel without a quorum is not restarted' stops_with 'sentinel ckquorum main does not'
+
+running_server=$url
+serve "$plain" && halt "$url"
+steps 'A quorum' SERVERS="$running_server $url" ABSTAIN_S=0
+check 'a quorum that lacks a server loses no second one' stops_with 'ping does not show'
+
+# ---------------------------------------------------------------------------------------- moves
+
+# pair SETTINGS: starts the old and the new server. The new one gets these settings too.
+pair() {
+    serve "$plain" && old=$url && serve "$plain
+$1" && new=$url
+}
+# move [LOGIN]
+move() {
+    steps 'Moving it to another machine' OLD_HOST=127.0.0.1 OLD_PORT="${old##*:}" \
+        SERVER="redis://${1-}${old#redis://}" NEW="redis://${1-}${new#redis://}"
+}
+has_sent_failover() { replies "$old" cmdstat_failover info commandstats; }
+
+pair ''
+ask "$old" acl setuser locker on >/dev/null
+move
+check 'a move stops if the new server lacks a user' stops_with 'the users differ'
+check 'that changes nothing' replies "$new" role:master info
+
+# The port of a server that has stopped is free.
+serve "$plain" && halt "$url"
+pair "replica-announce-port ${url##*:}"
+move
+check 'a move stops if the old server cannot connect' stops_with 'the old server cannot connect'
+check 'that blocks no write' eval 'not has_sent_failover && grants "$old"'
+
+# A stopped process accepts connections, and never replies.
+serve "$plain"
+frozen=$(cat "$(home_of "$url")/pid")
+kill -s STOP "$frozen"
+pair "replica-announce-port ${url##*:}"
+move
+check 'a failover that hangs is aborted' eval 'stops_with "no failover" && has_sent_failover'
+check 'the old server then grants locks' grants "$old"
+kill -s CONT "$frozen"
+
+pair 'masterauth secret'
+ask "$new" config set requirepass secret >/dev/null
+ask "$old" config set requirepass secret >/dev/null
+move default:secret@
+check 'a move stops if the old server cannot log in' stops_with 'masterauth is missing'
+REDISCLI_AUTH=secret ask "$old" config set masterauth secret >/dev/null
+move default:secret@
+check 'with masterauth, the move works' \
+    eval 'is "$status" 0 && says moved && grants "redis://:secret@${new#redis://}"'
+REDISCLI_AUTH=secret until_true 60 replies "$new" state=online info
+REDISCLI_AUTH=secret ask "$new" failover >/dev/null
+check 'FAILOVER on the new server undoes it' grants "redis://:secret@${old#redis://}"
+
+# ---------------------------------------------------------------------------- the complete user
+
+serve "$plain"
+run 20 env SERVER="$url" sh -c "$(documented Rights)"
+check 'no user is created without a password' not replies "$url" app acl users
+run 20 env SERVER="$url" PASSWORD=secret sh -c "$(documented Rights)"
+check 'the command for the complete user can be pasted' says_only OK
+
+export DLOCK_URL="redis://app:secret@${url#redis://}?prefix=orders:"
+run 60 "$dlock" --once 1 job "$dlock" --holders 2 pool "$dlock" status
+check 'that user runs a job once, takes a seat, and lists both' \
+    eval 'is "$status" 0 && says job && says pool'
+run 60 "$dlock" doctor
+check 'doctor can read the settings' finds ok eviction
+check 'the server has refused that user no command' not replies "$url" '^command$' acl log
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
