@@ -56,11 +56,10 @@ move() {
 }
 has_sent_failover() { replies "$old" cmdstat_failover info commandstats; }
 
-pair ''
-ask "$old" acl setuser locker on >/dev/null
+pair 'user stranger on'
 move
-check 'a move stops if the new server lacks a user' stops_with 'the users differ'
-check 'that changes nothing' replies "$new" role:master info
+check 'a move stops if the users still differ' stops_with 'the users differ'
+check 'replication has not begun then' replies "$new" role:master info
 
 # The port of a server that has stopped is free.
 serve "$plain" && halt "$url"
@@ -80,14 +79,15 @@ check 'the old server then grants locks' grants "$old"
 kill -s CONT "$frozen"
 
 pair 'masterauth secret'
+documented_user | ask "$old" >/dev/null
 ask "$new" config set requirepass secret >/dev/null
 ask "$old" config set requirepass secret >/dev/null
 move default:secret@
 check 'a move stops if the old server cannot log in' stops_with 'masterauth is missing'
 REDISCLI_AUTH=secret ask "$old" config set masterauth secret >/dev/null
 move default:secret@
-check 'with masterauth, the move works' \
-    eval 'is "$status" 0 && says moved && grants "redis://:secret@${new#redis://}"'
+check 'with masterauth, the move works' eval 'is "$status" 0 && says moved'
+check 'the ACL user has moved too' grants "redis://locker:password@${new#redis://}"
 REDISCLI_AUTH=secret until_true 60 replies "$new" state=online info
 REDISCLI_AUTH=secret ask "$new" failover >/dev/null
 check 'FAILOVER on the new server undoes it' grants "redis://:secret@${old#redis://}"
