@@ -130,6 +130,12 @@ static void try_note(struct server *server, const struct hand *hand, struct rele
     }
 }
 
+/* The command of a delayed release that has failed can arrive during a later, plain release. */
+static bool is_of_an_earlier_call(const struct release *release, const struct order *order)
+{
+    return order->is_delayed_release && release->delayed_until == 0 && !release->is_called_again;
+}
+
 void release_note_command(struct world *world, struct server *server, const struct order *order,
                           const struct holders *before)
 {
@@ -143,6 +149,10 @@ void release_note_command(struct world *world, struct server *server, const stru
     for (int i = 0; i < world->client_count * HANDS; i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
         struct release_part *part = &hand->release.parts[index];
+        if (is_of_an_earlier_call(&hand->release, order)) {
+            continue;
+        }
+
         if (strcmp(part->owner, order->owner) == 0) {
             try_note(server, hand, part, is_held);
             if (order->expires) {   /* its slot moves, so it cannot read the fence's key */

@@ -18,8 +18,7 @@
  * step-out serves the queue too.
  *
  * A fault of the inbox excuses a waiter until its own check too. Only a fault that keeps it from
- * asking excuses more, such as the slow login of a new inbox, for which an ask waits. The numbers
- * are repeated here, so that a change in the library shows. */
+ * asking excuses more. The numbers are repeated here, so that a change in the library shows. */
 #include "stress/sim/checks/sleeper.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/holders.h"
@@ -281,7 +280,7 @@ static int64_t due_on(const struct hand *hand, int server, enum leniency lenienc
 
     int64_t drift_us = world->pace_us[FAULT_DRIFT] != 0 ? (at - asked_at) / 100 : 0;
     if (leniency == WITH_FAULTS) {
-        at = most(at, hand->client->awaits_inbox_until[server]);
+        at = most(at, hand->client->awaits_login_until[server]);
         at = most(at, hand->client->awaits_until) + hold_up_us(hand->client, asked_at);
     }
     return at + drift_us + ROUNDED_US + TRIPS * longest_trip_us(world);

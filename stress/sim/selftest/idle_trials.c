@@ -318,16 +318,26 @@ static bool is_absent_after_a_grant(struct world *world, bool excuse)
     return sleeps_after_confirming(hand, 5000);
 }
 
-static bool awaits_an_inbox(struct world *world, bool excuse)
+static bool awaits_a_login(struct world *world, enum role role, int login_ms, int span_ms)
 {
     struct client *client = waiter_begin(world, LONG_MS, 1)->client;
-    world->names.pods[0] = (struct pod){.slow_until = NEVER, .login_us = 600 * MS};
-    struct socket *inbox = &world->sockets[net_connect(client, 0, false)];
-    inbox->route.role = ROLE_MESSAGES;
-    slow_login_apply(world, inbox);
+    world->names.pods[0] = (struct pod){.slow_until = NEVER, .login_us = login_ms * MS};
+    struct socket *socket = &world->sockets[net_connect(client, 0, false)];
+    socket->route.role = role;
+    slow_login_apply(world, socket);
 
     script_run(world, 0, 20);
-    return sleeps_for(world, excuse ? 600 : 620);
+    return sleeps_for(world, span_ms);
+}
+
+static bool awaits_an_inbox(struct world *world, bool excuse)
+{
+    return awaits_a_login(world, ROLE_MESSAGES, 600, excuse ? 600 : 620);
+}
+
+static bool awaits_a_scout(struct world *world, bool excuse)
+{
+    return awaits_a_login(world, ROLE_SCOUT, 600, excuse ? 260 : 280);
 }
 
 static bool awaits_a_sentinel(struct world *world, bool excuse)
@@ -371,6 +381,7 @@ const struct trial idle_trials[] = {
     {backs_off_after_a_grant, "it backs off for at most a second after a failed confirmation"},
     {is_absent_after_a_grant, "it has been stopped since its pause after a confirmation ended"},
     {awaits_an_inbox, "its new inbox is still logging in"},
+    {awaits_a_scout, "a scout has only just begun its slow login"},
     {awaits_a_sentinel, "it holds back its ask for a sentinel whose socket is silent"},
     {cannot_ask, "a fault since its last ask has kept it from the free lock"},
     {NULL, NULL},

@@ -132,6 +132,21 @@ static bool reports_a_loss(struct world *world, bool excuse)
     return repeat_ends_with(world, hand, DLOCK_LOST);
 }
 
+static bool meets_an_earlier_delay(struct world *world, bool excuse)
+{
+    struct server *server = &world->servers[0];
+    struct hand *hand = release_call(world);
+    hand->release.delayed_until = excuse ? 0 : world->now + SECOND;
+    server_obey(world, server, 3, (const char *const[]){"SET", "lock0", OWNER});
+
+    const struct order delay = {
+        .command = COMMAND_EXTEND, .owner = OWNER, .is_delayed_release = true};
+    const struct holders before = {.count = 1, .all = {{.owner = OWNER}}};
+    release_note_command(world, server, &delay, &before);
+    release_run(world, false);
+    return ends_with(hand, DLOCK_LOST);
+}
+
 static bool reports_a_loss_in_a_delay(struct world *world, bool excuse)
 {
     struct hand *hand = release_call(world);
@@ -311,6 +326,7 @@ const struct trial result_trials[] = {
     {distrusts_the_clock, "a jump of the clock has put that rival's fence after its hold"},
     {releases_in_a_moving_slot, "a moving slot keeps it from reading that rival's fence"},
     {reports_a_loss, "no try of the release that gives LOST has found the lock"},
+    {meets_an_earlier_delay, "only the late delay of an earlier call has found the lock held"},
     {reports_a_loss_in_a_delay, "the lock of a delayed release was gone before the delay ended"},
     {reports_a_lost_share, "the stored share that it reports as lost was no longer valid"},
     {fails_open_without_a_login, "the wait that fails open is too short to hear a refusal"},
