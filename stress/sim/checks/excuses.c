@@ -108,6 +108,34 @@ bool is_hindered_on(const struct hand *hand, int server, int64_t since)
            is_cut_off(client, server, since, true);
 }
 
+/* An ask waits for the slow login of a new inbox, and briefly for each step of a scout. */
+static int64_t holds_asks_until(const struct socket *socket)
+{
+    enum { INBOX_US = 1000000, SCOUT_US = 260000 };
+    if (socket->route.role == ROLE_MESSAGES && socket->had_slow_login) {
+        return least(socket->up.held_until, socket->dialled_at + INBOX_US);
+    }
+    if (socket->route.role != ROLE_SCOUT) {
+        return 0;
+    }
+
+    int64_t step_at = most(socket->dialled_at, socket->used_at);
+    int64_t closed_at = socket->open ? NEVER : most(step_at, socket->given_up_at);
+    return least(step_at + SCOUT_US, closed_at);
+}
+
+int64_t asks_wait_until(const struct client *client, int server)
+{
+    int64_t until = 0;
+    for (int i = 0; i < client->world->socket_count; i++) {
+        const struct socket *socket = &client->world->sockets[i];
+        if (socket->client == client->number && socket->server == server) {
+            until = most(until, holds_asks_until(socket));
+        }
+    }
+    return until;
+}
+
 /* A slow callback drives its factory only now and then, and a reply, a message and a timer may each
  * wait for that. A client that connects to a silent sentinel holds back its writes. */
 int64_t hold_up_us(const struct client *client, int64_t since)

@@ -25,6 +25,9 @@ bool is_hindered(const struct world *world, const struct hand *hand, int64_t sin
 /* Has a fault or a pause kept a waiter from asking this server, which may be one of a quorum? */
 bool is_hindered_on(const struct hand *hand, int server, int64_t since);
 
+/* Until when may the client's asks wait for another of its connections to that server? */
+int64_t asks_wait_until(const struct client *client, int server);
+
 /* By how much may faults since then delay a client that can still ask? */
 int64_t hold_up_us(const struct client *client, int64_t since);
 

@@ -280,7 +280,7 @@ static int64_t due_on(const struct hand *hand, int server, enum leniency lenienc
 
     int64_t drift_us = world->pace_us[FAULT_DRIFT] != 0 ? (at - asked_at) / 100 : 0;
     if (leniency == WITH_FAULTS) {
-        at = most(at, hand->client->awaits_login_until[server]);
+        at = most(at, asks_wait_until(hand->client, server));
         at = most(at, hand->client->awaits_until) + hold_up_us(hand->client, asked_at);
     }
     return at + drift_us + ROUNDED_US + TRIPS * longest_trip_us(world);

@@ -4,10 +4,7 @@
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
-enum {
-    LOGIN_LEAST_US = 200000,
-    SCOUT_US = 260000   /* an ask waits this long for a scout that makes no progress */
-};
+enum { LOGIN_LEAST_US = 200000 };
 
 /* Some connections end too, or few clients would log in. */
 void slow_login_strike(struct world *world, int pod)
@@ -24,15 +21,6 @@ void slow_login_strike(struct world *world, int pod)
             net_hang_up(world, socket, one_in(world, 2));
         }
     }
-}
-
-/* An ask waits for the login of a new inbox, and briefly for that of a scout. */
-static void asks_delay(struct world *world, const struct socket *socket, int64_t logs_in_at)
-{
-    int64_t *until = &world->clients[socket->client].awaits_login_until[socket->server];
-    int64_t patience_ends =
-        socket->route.role == ROLE_SCOUT ? socket->connects_at + SCOUT_US : NEVER;
-    *until = most(*until, least(logs_in_at, patience_ends));
 }
 
 void slow_login_apply(struct world *world, struct socket *socket)
@@ -54,7 +42,5 @@ void slow_login_apply(struct world *world, struct socket *socket)
         world->clients[socket->client].works_since[socket->server] = 0;
         hinder_dial(world, socket->client, socket->server, until);
         world->counts->harm.slow_logins++;
-    } else {
-        asks_delay(world, socket, until);
     }
 }

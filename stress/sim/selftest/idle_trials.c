@@ -381,7 +381,7 @@ const struct trial idle_trials[] = {
     {backs_off_after_a_grant, "it backs off for at most a second after a failed confirmation"},
     {is_absent_after_a_grant, "it has been stopped since its pause after a confirmation ended"},
     {awaits_an_inbox, "its new inbox is still logging in"},
-    {awaits_a_scout, "a scout has only just begun its slow login"},
+    {awaits_a_scout, "a scout has only just stopped making progress"},
     {awaits_a_sentinel, "it holds back its ask for a sentinel whose socket is silent"},
     {cannot_ask, "a fault since its last ask has kept it from the free lock"},
     {NULL, NULL},
