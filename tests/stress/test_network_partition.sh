@@ -19,9 +19,14 @@ sentinels=$near_address:7003,$far_address:7004,$far_address:7005
 plain="redis+sentinel://$sentinels/main?command_timeout_ms=5000"
 confirmed="$plain&replicas=1&replicas_timeout_ms=3000"
 
-end_here() {
+summarize() {
     echo "$passed passed, $failed failed"
-    exit $((failed > 0))
+    [ "$failed" -eq 0 ]
+}
+
+end_here() {
+    summarize
+    exit
 }
 
 # require WHAT COMMAND...: a check without which the later checks would only wait in vain.
@@ -37,7 +42,8 @@ make_side() {
     unshare --net sleep 3600 2>>"$out" &
     side=$!
     children="$children $side"
-    until_true 30 eval 'has_exited $side || grep -qx sleep /proc/$side/comm' && ! has_exited $side
+    until_true 30 eval 'has_exited $side || grep -qx sleep /proc/$side/comm' &&
+        ! has_exited "$side"
 }
 
 # on SIDE COMMAND...
@@ -157,4 +163,4 @@ on "$far" "$dlock" -u "$confirmed" -n other true >"$out" 2>&1
 check 'with replicas=1, the far side grants no lock either' is $? 69
 
 rm "$work/plain" "$work/confirmed"
-end_here
+summarize
