@@ -195,3 +195,34 @@ def test_a_close_in_a_collected_cycle_reaches_its_own_mutex_and_no_other(locks, 
     other = used(unpickled(dlock.Locks(server.url).lock("key")))
     pytest.raises(dlock.Closed, used, mutex)
     used(other)
+
+
+class Flusher(Service):
+    closed_later = []
+
+    def __del__(self):
+        used(self.mutex)
+        self.closed_later.append(self.locks)
+
+
+def test_a_mutex_that_is_first_used_in_a_collected_cycle_lends_no_connections(locks, server):
+    other = unpickled(locks.lock("other"))
+    original = Flusher(dlock.Locks(server.url))
+    unpickled(original)
+    original.__class__ = Service  # only the copy flushes
+    gc.collect()
+
+    with other:
+        Flusher.closed_later.pop().close()
+        assert locks.locked("other")
+
+
+def test_a_subclass_may_have_its_own_flag_for_close(server):
+    class Application(dlock.Locks):
+        def close(self):
+            self._closed = True
+            super().close()
+
+    with Application(server.url) as locks:
+        used(locks.lock("key"))
+    pytest.raises(dlock.Closed, locks.acquire, "key")
