@@ -201,11 +201,13 @@ static bool has_exited_alone(struct watch *watch)
 }
 
 /* What a command that has exited by itself leaves running. A process that only finishes its output,
- * like the tee of `exec > >(tee log)`, gets a moment for that, but not beyond `limit`. */
-static struct some find_leftovers(struct watch *watch, int64_t limit)
+ * like the tee of `exec > >(tee log)`, gets a moment for that. If the leftovers are to be ended,
+ * that moment must not delay the end of a job whose lock is in danger. */
+static struct some find_leftovers(struct watch *watch, bool are_to_be_ended)
 {
-    int64_t until = earlier(clock_ms() + LINGER_MS, limit);
+    int64_t lingers_until = clock_ms() + LINGER_MS;
     while (true) {
+        int64_t until = earlier(lingers_until, are_to_be_ended ? end_due(watch) : NEVER);
         struct some left = descendants_running(&watch->guard.descendants);
         if (left.count == 0 || clock_ms() >= until) {
             return left;
@@ -231,7 +233,11 @@ static int uncounted_signal(struct watch *watch)
     }
 
     relay_flush(&watch->relay);   /* the witness is not a worker */
-    return find_leftovers(watch, end_due(watch)).count > 0 ? guard->orders.drained_by : 0;
+    bool has_workers = find_leftovers(watch, true).count > 0;
+    if (watch->got_term) {   /* that may be why they have exited */
+        return SIGTERM;
+    }
+    return has_workers ? guard->orders.drained_by : 0;
 }
 
 /* The command has exited. True: it was interrupted, so its descendants must be ended. */
@@ -399,7 +405,7 @@ static bool see_job_through(struct watch *watch)
     } else {
         relay_flush(&watch->relay);
         if (!watch->settings.may_leave) {
-            left = find_leftovers(watch, NEVER);
+            left = find_leftovers(watch, false);
         }
     }
 

@@ -443,9 +443,15 @@ static pid_t aim_request(struct run *run, const struct signal *signal)
         return -run->command;
     }
 
-    run->guard.orders.drained_by = signal->number;
+    /* The guard is waiting for the workers of a drained command, and this signal may end them. */
+    struct orders *orders = &run->guard.orders;
+    if (orders->finished && orders->drained_by != 0 && orders->interrupted_by == 0) {
+        orders->interrupted_by = signal->number;
+    }
+
+    orders->drained_by = signal->number;
     guard_send_orders(&run->guard);
-    return run->guard.orders.finished ? -run->command : run->command;
+    return orders->finished ? -run->command : run->command;
 }
 
 static void pass_on(struct run *run, const struct signal *signal)

@@ -174,6 +174,28 @@ kill -s HUP "$running" && sleep 0.3 && : >"$work/may-end"
 ends
 check 'under nohup, a filter of the output may finish' eval 'says end && is_done'
 
+# The worker waits for the command's exit, and then asks for the signal that ends it.
+cat >"$work/leaves-worker" <<'END'
+(
+    while kill -0 $$ 2>/dev/null; do sleep 0.02; done
+    [ "$2" = guard ] && target=$PPID || target=$(cat "$work/may-end")
+    (sleep 0.1 && kill -s "$1" "$target") &
+    exec env --default-signal sleep 600
+) &
+echo ready >&2
+until [ -s "$work/may-end" ]; do sleep 0.05; done
+END
+for way in 'TERM guard' 'INT dlock'; do
+    key=late-${way% *}
+    rm "$work/may-end"
+    # shellcheck disable=SC2086 # words
+    start env --default-signal nohup "$dlock" --drain --once job "$key" sh "$work/leaves-worker" $way
+    until_true 20 says ready
+    kill -s HUP "$running" && sleep 0.3 && echo "$running" >"$work/may-end"
+    ends
+    check "under nohup, no success if a late ${way% *} ends the worker" not is_done
+done
+
 # -------------------------------------------------------------------------------------- --reenter
 
 key=outer
