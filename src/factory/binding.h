@@ -99,7 +99,7 @@ static inline void dlocki_unbind(dlock_lock *handle, int phase)
 }
 
 /* Ends a call. After this the factory does not touch the handle, so the handle learns now in which
- * phase its record would be reclaimed: a lock with a timer is LOST by then. */
+ * phase its record would be reclaimed: a lock that a timer watches is LOST by then. */
 static inline void dlocki_settle(dlock_factory *factory, dlocki_record *lock)
 {
     dlock_lock *handle = lock->_caller;
@@ -112,7 +112,6 @@ static inline void dlocki_settle(dlock_factory *factory, dlocki_record *lock)
         dlocki_unbind(handle, phase);
         dlocki_record_free(&factory->records, lock);
     } else {
-        const bool has_timer = lock->_due_at < DLOCKI_NEVER;
-        dlocki_store(&handle->_last_phase, has_timer ? DLOCKI_PHASE_LOST : phase);
+        dlocki_store(&handle->_last_phase, dlocki_is_watched(lock) ? DLOCKI_PHASE_LOST : phase);
     }
 }

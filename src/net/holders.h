@@ -20,8 +20,7 @@ static bool dlocki_is_at(const dlocki_record *lock, const dlocki_node *node)
 static bool dlocki_is_held_at(const dlocki_record *lock, const dlocki_node *node)
 {
     bool is_stored = DLOCKI_HOLDS(lock->_phase) && lock->_phase != DLOCKI_PHASE_DEGRADED;
-    bool has_timer = lock->_due_at < DLOCKI_NEVER && !dlocki_only_awaits_delay(lock);
-    return is_stored && dlocki_is_at(lock, node) && has_timer;
+    return is_stored && dlocki_is_at(lock, node) && dlocki_is_watched(lock);
 }
 
 static bool dlocki_has_holders(const dlocki_node *node)

@@ -496,6 +496,41 @@ TEST(a_failed_delayed_release_leaves_a_lock_that_another_handle_has_adopted)
     }
 }
 
+TEST(a_handle_can_still_release_its_lock_after_an_adoption_has_failed)
+{
+    dlock_lock first = DLOCK_INIT;
+    owe_release(&first, setup_begin(ONE_SERVER));
+
+    dlock_lock second = DLOCK_INIT;
+    assert_no(dlock_adopt(the_crowd.factories[0], &second, "other", dlock_owner(&first), NULL),
+              &second, DLOCK_LOST);
+    run(2 * BRIEF);
+    assert_yes(dlock_extend(&first, 0), &first);
+    assert_yes(dlock_release(&first), &first);
+    assert_int_equal(keepers(0), 0);
+    factory_close();
+}
+
+TEST(a_handle_keeps_its_fence_after_a_failed_delayed_release)
+{
+    const dlock_options options = setup_begin(ONE_SERVER);
+    dlock_factory *factory = the_crowd.factories[0];
+    records_exhaust(factory);
+
+    dlock_lock lock = DLOCK_INIT;
+    owe_release(&lock, options);
+    uint64_t fence = dlock_fence(&lock);
+    run(2 * LONG_LEASE);
+
+    while (has_record(&lock)) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "%d", (int)factory->stats.acquired);
+        assert_true(dlock_acquire(factory, &(dlock_lock)DLOCK_INIT, key, NULL));
+    }
+    assert_true(fence != 0 && dlock_fence(&lock) == fence);
+    factory_close();
+}
+
 TEST(nothing_is_owed_for_a_lease_that_ends_before_the_delay)
 {
     const dlock_options options = setup_begin(ONE_SERVER);
