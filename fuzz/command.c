@@ -287,8 +287,13 @@ static void doctor_try(const char *how)
     report.in_cluster = strstr(how, "cluster") != NULL;
     report.setup.quorum = strstr(how, "quorum") != NULL ? 3 : 0;
     report.setup.abstain_ms = strstr(how, "abstain") != NULL ? 60000 : 0;
+    report.has_sentinels = strstr(how, "sentinel") != NULL;
+    report.known_replicas = strstr(how, "known") != NULL ? 2 : REPLICAS_UNKNOWN;
     if (!server_replies(&report.server)) {
         return;
+    }
+    if (strstr(how, "rights") != NULL) {
+        check_rights(&report, "key", WORKS_ALL);
     }
     fuzz_watch(&report, 1, sizeof report, report_members);
     check_server(&report);

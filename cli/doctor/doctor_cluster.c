@@ -1,6 +1,7 @@
 /* Checks a Redis Cluster: its slots, and then each master. Rights and settings are not shared
  * between nodes, so each master gets its own test lock. */
 #include "cli/base/login.h"
+#include "cli/base/words.h"
 #include "cli/doctor/doctor.h"
 #include "cli/doctor/doctor_nodes.h"
 
@@ -125,6 +126,32 @@ static dlock_factory *read_map(const struct report *report)
     return factory;
 }
 
+static bool visit_url(struct report *report)
+{
+    return visit(report, report->settings->url, (dlock_config){.host = NULL});
+}
+
+/* A proxy can serve the keys of a master that this host cannot use. False: none does. */
+static bool check_hidden_master(struct report *report, const struct node *node)
+{
+    const dlock_error why = report->server.error;
+    const struct words words = words_take(report->server.factory);
+    char key[DLOCK_KEY_MAX + 1];
+    bool is_served = !report->setup.is_cluster && visit_url(report) &&
+                     find_key(report, node, key) && accepts_key(report, key);
+    (void)words_take(report->server.factory);
+
+    const char *said = words.text[0] != '\0' ? " The server said: " : "";
+    say(report, is_served ? LEVEL_WARNING : LEVEL_PROBLEM, "server", "%s%s%s%s",
+        is_served ? "not checked: only the URL leads to its locks: " : "", why.text, said,
+        words.text);
+    if (is_served) {
+        report->unchecked |= WORKS_ALL;
+        note_works(report, check_locks(report, key));
+    }
+    return is_served;
+}
+
 /* False: no lock can be tried there. */
 static bool check_master(struct report *report, struct node *node, const dlock_factory *map)
 {
@@ -143,8 +170,7 @@ static bool check_master(struct report *report, struct node *node, const dlock_f
         }
     }
     if (!visit(report, report->settings->url, config) || !server_replies(&report->server)) {
-        say(report, LEVEL_PROBLEM, "server", "%s", report->server.error.text);
-        return false;
+        return check_hidden_master(report, node);
     }
     if (is_stranger(&report->server, node)) {
         say(report, LEVEL_PROBLEM, "identity",
@@ -154,6 +180,27 @@ static bool check_master(struct report *report, struct node *node, const dlock_f
     check_master_slots(report, node);
     check_server(report);
     return true;
+}
+
+/* Clients use the URL. A proxy may allow less than the nodes do, and a name may also lead to another
+ * cluster. */
+static void check_url(struct report *report)
+{
+    char key[DLOCK_KEY_MAX + 1];
+    if (report->works == 0 || !visit_url(report)) {
+        return;
+    }
+    make_test_key(report, key);
+    report->name = (struct value){""};
+
+    if (report->setup.is_cluster) {
+        report->works &= check_addresses(report, key) ? WORKS_ALL : 0;
+        return;
+    }
+
+    unsigned works = check_locks(report, key);
+    bool may_blame_master = works == 0 && (report->fails & WORKS_EXCLUSION) != 0;
+    report->works &= may_blame_master ? WORKS_ALL : works;
 }
 
 bool check_cluster(struct report *report)
@@ -175,9 +222,13 @@ bool check_cluster(struct report *report)
             continue;
         }
         report->failover = failover_of(nodes, node.id);
+        report->known_replicas = replicas_of(nodes, node.id);
         if (!check_master(report, &node, map)) {
             note_works(report, 0);
         }
+    }
+    if (is_listed) {
+        check_url(report);
     }
     dlock_close(map);
     free(nodes);

@@ -1,16 +1,16 @@
 /* Finds out what a server allows by trying locks on it. */
 #include "cli/base/database.h"
-#include "cli/base/login.h"
 #include "cli/doctor/doctor.h"
 
 #include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
-enum { TRIES = 20, SLOW_MS = 20, WAITS = 3, RIVALS = 4, QUEUE_MS = 3000 };
+enum { TRIES = 20, SLOW_MS = 20, WAITS = 3, QUEUE_MS = 3000 };
 
 static int compare(const void *one, const void *other)
 {
@@ -33,7 +33,7 @@ static void on_handed_over(dlock_lock *lock, bool answer, void *user)
 }
 
 /* The options of the command, but a quorum allows no lease that is longer than its abstain_ms. */
-static dlock_options test_options(const struct report *report)
+dlock_options test_options(const struct report *report)
 {
     int64_t most_ms = report->setup.abstain_ms > 0 ? report->setup.abstain_ms : NEVER;
     return (dlock_options){.expiry_ms = earlier(DLOCK_DEFAULT_EXPIRY_MS, most_ms),
@@ -52,13 +52,42 @@ static bool lock_plainly(const struct report *report, const char *key, dlock_err
     return fine;
 }
 
+/* Is it the key that the ACL denies, and not a command or the database? */
+static bool denies_key(const struct report *report, const char *key)
+{
+    dlock_factory *factory = report->server.factory;
+    if (report->lacks_scripts) {
+        return dlocki_tool_is_denied(factory, "GET", dlocki_tool_stored_key(factory, key).text);
+    }
+
+    dlock_error unwanted;
+    return dlocki_tool_try_eval(factory, key, &unwanted) == DLOCK_CAUSE_DENIED &&
+           !dlocki_tool_is_denied(factory, "EVAL return", "0");
+}
+
+/* The library's error would send the user to add rights that their own locks do not need. */
+static void ask_for_prefix(struct report *report)
+{
+    report->needs_prefix = true;
+    snprintf(report->server.error.text, sizeof report->server.error.text,
+             "This user may not use doctor's test key. Pass the prefix of your keys, as in: "
+             "dlock doctor lock:");
+}
+
 bool accepts_key(struct report *report, const char *key)
 {
     dlock_error *why = &report->server.error;
     int cause = dlocki_tool_try_inspect(report->server.factory, key, why);
     report->lacks_scripts = why->code == DLOCK_REFUSED && cause == DLOCK_CAUSE_NO_SCRIPTS;
     report->is_plain = report->lacks_scripts;
-    return report->lacks_scripts ? lock_plainly(report, key, why) : why->code == DLOCK_OK;
+    bool accepts = report->lacks_scripts ? lock_plainly(report, key, why) : why->code == DLOCK_OK;
+
+    bool may_be_key =
+        why->code == DLOCK_REFUSED && (report->lacks_scripts || cause == DLOCK_CAUSE_DENIED);
+    if (may_be_key && denies_key(report, key)) {
+        ask_for_prefix(report);
+    }
+    return accepts;
 }
 
 /* Follows the problem of report->server.error: adds a line if the database is its cause. */
@@ -109,11 +138,11 @@ static bool hand_over(const struct report *report, const char *key, dlock_error 
             (void)poll(&look, 1, -1);
             dlock_process(factory);
         }
-        if (fine && !handed) {
+        bool is_released = handed && dlock_release(&second);
+        if (fine && !is_released) {
             *why = *dlock_why(&second);
         }
-        fine = fine && handed;
-        dlock_release(&second);
+        fine = fine && is_released;
     }
     dlock_release(&first);
     return fine;
@@ -168,33 +197,18 @@ static unsigned lock_somehow(struct report *report, const char *key)
     return WORKS_EXCLUSION;
 }
 
-/* A load balancer may lead each connection to another server. */
-static bool is_granted_twice(const struct report *report, const char *key)
-{
-    DLOCK_SCOPED(held);
-    dlock_options options = test_options(report);
-    options.no_fence = true;   /* delete_test_keys would not reach the fence of another server */
-    dlock_acquire(report->server.factory, &held, key, &options);
-
-    bool twice = false;
-    for (int i = 0; i < RIVALS && !twice && dlock_is_acquired(&held); i++) {
-        dlock_lock rival = DLOCK_INIT;
-        dlock_factory *factory = login_open(report->url, report->config, NULL);
-        twice = dlock_acquire(factory, &rival, key, &options) && dlock_extend(&held, 0);
-        dlock_close(factory);
-    }
-    return twice;
-}
-
-static void check_speed(struct report *report, const char *key)
+/* False: a lock has failed. */
+static bool check_speed(struct report *report, const char *key)
 {
     int64_t took[TRIES];
     dlock_options options = test_options(report);
     for (int i = 0; i < TRIES; i++) {
         dlock_lock lock = DLOCK_INIT;
         int64_t began = now_us();
-        dlock_acquire(report->server.factory, &lock, key, &options);
-        dlock_release(&lock);
+        if (!dlock_acquire(report->server.factory, &lock, key, &options) || !dlock_release(&lock)) {
+            say(report, LEVEL_PROBLEM, "lock", "%s", dlock_why(&lock)->text);
+            return false;
+        }
         took[i] = now_us() - began;
     }
     qsort(took, TRIES, sizeof took[0], compare);
@@ -208,55 +222,26 @@ static void check_speed(struct report *report, const char *key)
     say(report, is_slow ? LEVEL_WARNING : LEVEL_OK, "lock",
         "acquired and released in %.2f ms, at most %.2f ms%s", (double)took[TRIES / 2] / 1000,
         (double)took[TRIES - 1] / 1000, is_slow ? advice : "");
+    return true;
 }
 
 unsigned check_lock(struct report *report, const char *key)
 {
     unsigned works = lock_somehow(report, key);
-    if (works == 0) {
-        return 0;
-    }
-    if (is_granted_twice(report, key)) {
-        say(report, LEVEL_PROBLEM, "lock",
-            "a second connection got a lock that was held: this address leads to several servers");
-        return 0;
-    }
-    check_speed(report, key);
-    return works;
+    bool is_sound = works != 0 && check_rivals(report, key) && check_addresses(report, key) &&
+                    check_speed(report, key);
+    return is_sound ? works : 0;
 }
 
-static void check_rights(struct report *report, unsigned works)
+static bool release_seat(dlock_lock *seat, dlock_error *why)
 {
-    /* A test lock works without these two. */
-    bool cannot_follow = report->in_cluster &&
-                         (dlocki_tool_is_denied(report->server.factory, "ASKING", NULL) ||
-                          dlocki_tool_is_denied(report->server.factory, "CLUSTER SLOTS", NULL));
-    if (cannot_follow) {
-        say(report, LEVEL_PROBLEM, "rights",
-            "locks can fail in a failover or while a slot moves: allow +cluster|slots +asking");
-    }
-    if (report->lacks_scripts) {
-        enum level level = report->settings->no_scripts ? LEVEL_OK : LEVEL_WARNING;
-        say(report, wants_sharing(report->settings) ? LEVEL_PROBLEM : level, "scripts",
-            "forbidden: only exclusive locks without fence, queue and label work (--no-scripts)");
-    } else if (report->is_plain) {
-        return;
-    } else if (dlocki_tool_is_denied(report->server.factory, "EVAL return", "0")) {
-        say(report, LEVEL_PROBLEM, "rights",
-            "locks work only until the server forgets its scripts: allow +eval");
-    } else if (report->why_mute.text[0] != '\0') {
-        say(report, LEVEL_WARNING, "rights", "no notifications: %s", report->why_mute.text);
-    } else if ((works & WORKS_QUEUE) == 0) {
-        say(report, LEVEL_WARNING, "rights",
-            "a release cannot hand the lock to the next waiter: its script needs +publish "
-            "+pubsub|numsub &dlock:*, which some servers never allow");
-    } else if (!cannot_follow) {
-        say(report, LEVEL_OK, "rights", "this user has every right that a lock needs");
-    }
+    bool is_released = dlock_release(seat);
+    *why = *dlock_why(seat);
+    return is_released;
 }
 
-/* Uses every right that several holders need: acquires two seats, lengthens a lease, and reads a
- * label back. */
+/* Uses every right that several holders need: acquires two seats, lengthens a lease, reads a label
+ * back, and releases both seats. */
 static bool share(dlock_factory *factory, const char *key, dlock_error *why)
 {
     DLOCK_SCOPED(first);
@@ -270,7 +255,7 @@ static bool share(dlock_factory *factory, const char *key, dlock_error *why)
         return false;
     }
     if (dlock_inspect_seat(factory, key, 0, 1, &info, why) && info.label[0] != '\0') {
-        return true;
+        return release_seat(&second, why) && release_seat(&first, why);
     }
     if (why->code == DLOCK_OK) {
         *why = (dlock_error){.code = DLOCK_REFUSED, .text = "A seat's label cannot be read back."};
@@ -278,7 +263,8 @@ static bool share(dlock_factory *factory, const char *key, dlock_error *why)
     return false;
 }
 
-/* A user who needs only exclusive locks may lack these rights on purpose. */
+/* A user who needs only exclusive locks may lack these rights on purpose. False: sharing is known
+ * to fail. */
 static bool check_sharing(struct report *report, const char *key)
 {
     static const char rights[] =
@@ -292,6 +278,8 @@ static bool check_sharing(struct report *report, const char *key)
         say(report, LEVEL_PROBLEM, "sharing", "needs %s: %s", rights, why.text);
     } else if (why.code == DLOCK_UNREACHABLE) {
         say(report, LEVEL_WARNING, "sharing", "not checked: %s", why.text);
+        report->unchecked |= WORKS_SHARING;
+        return true;
     } else {
         say(report, LEVEL_OK, "sharing", "exclusive locks only: allow %s for several holders",
             rights);
@@ -304,27 +292,24 @@ void delete_test_keys(struct report *report, const char *key)
 {
     static const char *const parts[] = {"fence", "label"};
     const dlocki_tool_key stored = dlocki_tool_stored_key(report->server.factory, key);
-    char name[sizeof stored.text + 32];
     bool deleted = dlocki_tool_delete(report->server.factory, stored.text);
     for (size_t i = 0; deleted && i < sizeof parts / sizeof parts[0]; i++) {
-        snprintf(name, sizeof name, stored.has_tag ? "%s:dlock:%s" : "{%s}:%s", stored.text,
-                 parts[i]);
-        dlocki_tool_delete(report->server.factory, name);
+        dlocki_tool_delete(report->server.factory, helper_key(&stored, parts[i]).text);
     }
 }
 
 void make_test_key(const struct report *report, char key[DLOCK_KEY_MAX + 1])
 {
-    const char *prefix = report->settings->key != NULL ? report->settings->key : "";
-    snprintf(key, DLOCK_KEY_MAX + 1, "%.*sdlock-doctor-%d-%" PRId64, DLOCK_KEY_MAX / 2, prefix,
-             (int)getpid(), now_us());
+    make_key_stem(report, key);
+    size_t length = strlen(key);
+    snprintf(key + length, DLOCK_KEY_MAX + 1 - length, "%d-%" PRId64, (int)getpid(), now_us());
 }
 
 unsigned check_locks(struct report *report, const char *key)
 {
     unsigned works = check_lock(report, key);
     if (works != 0) {
-        check_rights(report, works);
+        check_rights(report, key, works);
     }
     if (works != 0 && !report->is_plain && report->setup.quorum == 0) {
         works |= check_sharing(report, key) ? WORKS_SHARING : 0;

@@ -76,3 +76,13 @@ enum failover failover_of(const char *text, const char *master_id)
     }
     return candidates > 0 ? FAILOVER_POSSIBLE : FAILOVER_NO_REPLICA;
 }
+
+int replicas_of(const char *text, const char *master_id)
+{
+    struct node node;
+    int replicas = 0;
+    while (next_node(&text, &node)) {
+        replicas += strcmp(node.master_id, master_id) == 0;
+    }
+    return replicas;
+}

@@ -33,4 +33,7 @@ enum failover {
 
 enum failover failover_of(const char *text, const char *master_id);
 
+/* Counts those that have failed too. */
+int replicas_of(const char *text, const char *master_id);
+
 #endif /* DOCTOR_NODES_H */

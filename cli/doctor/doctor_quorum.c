@@ -85,6 +85,7 @@ static int check_servers(struct report *report, const dlock_factory *quorum, con
         if (!visit_server(report, quorum, i)) {
             say(report, error->code == DLOCK_UNREACHABLE ? LEVEL_WARNING : LEVEL_PROBLEM, "server",
                 "%s", error->text);
+            report->unchecked |= WORKS_ALL;
             continue;
         }
         make_test_key(report, key);

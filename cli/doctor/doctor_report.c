@@ -46,11 +46,26 @@ void say(struct report *report, enum level level, const char *subject, const cha
         }
         putchar('}');
     } else {
-        printf("%-8s %-12s %s%s%s\n", levels[level], subject, name, name[0] != '\0' ? ": " : "",
-               text);
+        printf("%-8s %-12s %s%s%s%s\n", levels[level], subject,
+               report->is_replica ? "replica " : "", name, name[0] != '\0' ? ": " : "", text);
     }
     report->began = true;
     report->worst = level > report->worst ? level : report->worst;
+}
+
+void say_unchecked(struct report *report, unsigned features, const char *subject,
+                   const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+
+    enum level worst = report->worst;
+    say(report, LEVEL_WARNING, subject, "not checked: %s", text);
+    report->worst = worst;
+    report->unchecked |= features;
 }
 
 void note_works(struct report *report, unsigned works)
@@ -62,24 +77,39 @@ void note_works(struct report *report, unsigned works)
 static const char *answer(const struct report *report, unsigned feature)
 {
     if ((report->works & feature) == 0) {
-        return "no";
+        return report->needs_prefix && report->works == 0 ? "not checked" : "no";
     }
     if (feature == WORKS_EXCLUSION && report->at_risk) {
         return "at risk";
     }
-    return (report->fails & feature) != 0 ? "for some keys" : "yes";
+    if ((report->fails & feature) != 0) {
+        return "for some keys";
+    }
+    if ((report->fails_later & feature) != 0) {
+        return "until a failover";
+    }
+    return (report->unchecked & feature) != 0 ? "not checked" : "yes";
 }
 
 /* An earlier line has given the reason for each answer, so this one never raises the status. */
 void say_works(struct report *report)
 {
-    bool excludes = (report->works & ~report->fails & WORKS_EXCLUSION) != 0 && !report->at_risk;
+    bool excludes = strcmp(answer(report, WORKS_EXCLUSION), "yes") == 0;
+    enum level worst = report->worst;
+    enum level doubt = worst > LEVEL_WARNING ? worst : LEVEL_WARNING;
     report->name = (struct value){""};
     (void)words_take(report->server.factory);
 
-    say(report, excludes ? LEVEL_OK : report->worst, "works here",
+    say(report, excludes ? LEVEL_OK : doubt, "works here",
         "exclusion: %s, fence: %s, queue: %s, several holders: %s", answer(report, WORKS_EXCLUSION),
         answer(report, WORKS_FENCE), answer(report, WORKS_QUEUE), answer(report, WORKS_SHARING));
+    report->worst = worst;
+}
+
+void make_key_stem(const struct report *report, char key[DLOCK_KEY_MAX + 1])
+{
+    const char *prefix = report->settings->key != NULL ? report->settings->key : "";
+    snprintf(key, DLOCK_KEY_MAX + 1, "%.*sdlock-doctor-", DLOCK_KEY_MAX / 2, prefix);
 }
 
 static void on_doctor_event(const dlock_event *event, void *user)
@@ -99,6 +129,8 @@ bool visit(struct report *report, const char *url, dlock_config config)
     /* A single server of a quorum may have no TLS: dlocki_tool_server_at decides for those. */
     config.tls_insecure |= url == report->settings->url && report->settings->insecure;
     report->config = config;
+    report->has_granted = false;
+    report->has_clock = false;
     report->mute = false;
     report->why_mute.text[0] = '\0';
     config.on_event = on_doctor_event;

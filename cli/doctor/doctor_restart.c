@@ -120,8 +120,8 @@ void check_restart(struct report *report)
 {
     struct server counts = {.factory = report->server.factory};
     if (!read_counts(&counts)) {
-        say(report, LEVEL_OK, "restart", "unknown whether these settings last: set them %s",
-            how_to_set(report));
+        say_unchecked(report, 0, "restart", "unknown whether these settings last: set them %s",
+                      how_to_set(report));
         return;
     }
 

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -25,6 +26,18 @@ static struct value find_value(const char *text, const char *name, char sign,
 struct value server_info(const struct server *server, const char *name)
 {
     return find_value(server->info, name, ':', "\r\n");
+}
+
+long long server_number(const struct server *server, const char *name)
+{
+    return strtoll(server_info(server, name).text, NULL, 10);
+}
+
+bool server_follows(const struct server *replica, const struct server *master)
+{
+    struct value history = server_info(master, "master_replid");
+    return strcmp(server_info(replica, "role").text, "master") != 0 && history.text[0] != '\0' &&
+           strcmp(server_info(replica, "master_replid").text, history.text) == 0;
 }
 
 struct value list_field(const char *list, const char *name)
@@ -51,6 +64,14 @@ struct value address_text(const char *host, long port)
                  strchr(host, ':') != NULL ? "[%.255s]:%ld" : "%.255s:%ld", host, port);
     }
     return value;
+}
+
+struct helper_key helper_key(const dlocki_tool_key *stored, const char *part)
+{
+    struct helper_key key;
+    snprintf(key.text, sizeof key.text, stored->has_tag ? "%s:dlock:%s" : "{%s}:%s", stored->text,
+             part);
+    return key;
 }
 
 /* A user may lack the right to one of the two commands. */

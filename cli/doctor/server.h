@@ -4,6 +4,7 @@
 #define SERVER_H
 
 #include "cli/base/command.h"
+#include "cli/base/library.h"
 
 /* A value, returned by copy; "" if it is missing. */
 struct value {
@@ -15,6 +16,9 @@ struct server {
     dlock_error error;   /* why the last call failed */
     char info[65536];
 };
+
+/* Clocks that differ by more than this are worth a warning. */
+enum { CLOCK_MS = 1000 };
 
 /* The server's clock minus this host's. The true value is within error_ms of that. */
 struct clock_offset {
@@ -32,6 +36,10 @@ struct value server_setting(struct server *server, const char *name);
 
 /* From a line "name:value" of the INFO that was read last. */
 struct value server_info(const struct server *server, const char *name);
+long long server_number(const struct server *server, const char *name);   /* 0 if it is missing */
+
+/* By the INFO that each has read last: is the first server a synchronized replica of the second? */
+bool server_follows(const struct server *replica, const struct server *master);
 
 /* From a list "name=value,name=value", as INFO has for each replica. */
 struct value list_field(const char *list, const char *name);
@@ -41,5 +49,12 @@ bool is_address(const char *host, long port);
 
 /* "host:port", or only the host if the port is 0. */
 struct value address_text(const char *host, long port);
+
+struct helper_key {
+    char text[2 * DLOCK_KEY_MAX + 32];
+};
+
+/* The name of one of a lock's helper keys, such as its "fence". */
+struct helper_key helper_key(const dlocki_tool_key *stored, const char *part);
 
 #endif /* SERVER_H */

@@ -104,8 +104,10 @@ static int world_gethostname(char *name, size_t size)
 #include "cli/base/words.c"
 #include "cli/doctor/doctor_failover.c"
 #include "cli/doctor/doctor_nodes.c"
+#include "cli/doctor/doctor_replicas.c"
 #include "cli/doctor/doctor_report.c"
 #include "cli/doctor/doctor_restart.c"
+#include "cli/doctor/doctor_rights.c"
 #include "cli/doctor/doctor_server.c"
 #include "cli/doctor/server.c"
 #include "cli/holder/label.c"
@@ -174,6 +176,43 @@ bool dlock_server_command(dlock_factory *factory, const char *command, const cha
     *error = replies ? (dlock_error){.code = DLOCK_OK}
                      : (dlock_error){.code = DLOCK_REFUSED, .text = "Refused."};
     return replies;
+}
+
+/* The reply to the script that asks for the rights is the section "@rights". */
+int dlocki_tool_try_command(dlock_factory *factory, const char *command, const char *argument,
+                            dlocki_tool_buffer reply, dlock_error *error)
+{
+    (void)argument;
+    bool replies = dlock_server_command(factory, command, "rights", reply.bytes, reply.size, error);
+    return replies ? DLOCK_CAUSE_NONE : DLOCK_CAUSE_NO_SCRIPTS;
+}
+
+int dlocki_tool_try_eval(dlock_factory *factory, const char *key, dlock_error *error)
+{
+    (void)key;
+    return dlocki_tool_try_command(
+        factory, "EVAL", NULL, (dlocki_tool_buffer){world.section, sizeof world.section}, error);
+}
+
+bool dlocki_tool_is_denied(dlock_factory *factory, const char *command, const char *argument)
+{
+    (void)factory;
+    (void)argument;
+    return world_section(command, world.section, sizeof world.section);
+}
+
+bool dlocki_tool_refuses_login(dlock_factory *factory)
+{
+    (void)factory;
+    return world_section("AUTH", world.section, sizeof world.section);
+}
+
+dlocki_tool_key dlocki_tool_stored_key(const dlock_factory *factory, const char *key)
+{
+    (void)factory;
+    dlocki_tool_key stored = {.has_tag = false};
+    snprintf(stored.text, sizeof stored.text, "%s", key);
+    return stored;
 }
 
 dlocki_tool_ignored dlocki_tool_ignored_options(const dlock_factory *factory)

@@ -79,14 +79,16 @@ static inline bool patient_fsync(struct patient *patient, const char **loss)
 {
     const char *policy = DICE_WORD("always", "always", "everysec", "no", "");
     const char *skips = DICE_WORD("no", "yes", "");
-    if (policy[0] == 0) {
-        *loss = "unknown";
-        return false;
+    if (policy[0] != 0) {
+        draft_add(&patient->replies, "\n@appendfsync\nappendfsync\n%s", policy);
     }
-
-    draft_add(&patient->replies, "\n@appendfsync\nappendfsync\n%s", policy);
     if (skips[0] != 0) {
         draft_add(&patient->replies, "\n@no-appendfsync-on-rewrite\nname\n%s", skips);
+    }
+
+    if (policy[0] == 0 || (policy[0] != 'n' && skips[0] == 0)) {
+        *loss = "unknown";
+        return false;
     }
     if (policy[0] == 'n' || skips[0] == 'y') {
         *loss = "30 s";
@@ -121,7 +123,8 @@ static inline void patient_persistence(struct patient *patient)
     } else if (!appends || (rewrites > 0 && is_unsaved)) {
         patient_expect(patient, "persistence", LEVEL_WARNING, "a restart frees");
     } else {
-        patient_expect(patient, "persistence", warning_if(strcmp(loss, "30 s") == 0), loss);
+        const bool is_bad = strcmp(loss, "30 s") == 0 || strcmp(loss, "unknown") == 0;
+        patient_expect(patient, "persistence", warning_if(is_bad), loss);
     }
 }
 

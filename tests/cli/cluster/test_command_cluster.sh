@@ -74,6 +74,14 @@ for node in 0 1 2; do
         finds_at $node warning failover 'cluster-node-timeout is 60000, .* lease of 200 s'
     check "doctor: leaves no key there" has_no_test_keys $node
 done
+check 'doctor: names the partition' finds_at 0 warning replicas partition
+check 'doctor: has checked all six nodes' \
+    eval 'is "$(grep -c "^ok  *rights " "$out")" 6 && says "exclusion: yes, fence: yes, queue: yes"'
+ask 4 acl setuser default -asking >/dev/null
+run 120 "$dlock" doctor
+ask 4 acl setuser default +asking >/dev/null
+check "doctor: a replica's rights, and not those of its master" \
+    grep -q "^problem  *rights  *replica $(address_of 4): .* denies +asking$" "$out"
 # Node 3 knows its own setting at once, so doctor asks that node.
 ask 3 config set cluster-replica-no-failover yes >/dev/null
 run 120 "$dlock" doctor -u "redis://:hunter2@$(address_of 3)"
@@ -123,12 +131,18 @@ ask 2 acl setuser default +@all >/dev/null
 run 120 "$dlock" doctor -u "redis+cluster://locker:password@$(address_of 0)" orders:
 check 'doctor without CLUSTER NODES: says so, and tries a lock' \
     eval 'finds warning cluster && says "+cluster|nodes" && finds ok rights'
+check 'doctor without CLUSTER NODES: vouches for nothing' says 'fence: not checked'
 ask 0 acl setuser locker '+cluster|nodes' >/dev/null
 ask 1 acl setuser locker '-cluster|slots' >/dev/null
 ask 2 acl setuser locker -asking >/dev/null
 run 120 "$dlock" doctor -u "redis+cluster://locker:password@$(address_of 0)" orders:
 check 'doctor: the rights for failovers and moves' \
     eval 'finds_at 0 ok rights && finds_at 1 problem rights && finds_at 2 problem rights'
+
+order kill 5
+until_true 60 eval 'for node in 0 1 2; do ask $node info; done | grep -q connected_slaves:0'
+run 120 "$dlock" doctor
+check 'doctor: a dead replica' grep -q '^warning  *replicas .*1 of 1 not connected' "$out"
 
 ask 0 cluster setslot 7 migrating "$(ask 1 cluster myid)" >/dev/null
 run 120 "$dlock" doctor

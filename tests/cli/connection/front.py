@@ -3,8 +3,8 @@
     front.py SOCKET SERVER_SOCKET RULES
 
 The file RULES has the name of that command, such as EVAL or CLIENT|LIST, a blank, and the bytes of
-the reply. Commas separate several names. The file is read for each command. Only clients that wait
-for each reply get their replies in order.
+the reply. Commas separate several names, and KEYLESS is any script without a key. The file is read
+for each command. Only clients that wait for each reply get their replies in order.
 """
 import contextlib
 import socket
@@ -34,7 +34,9 @@ class Client(socketserver.StreamRequestHandler):
                 words = [self.read_word() for _ in range(int(head[1:]))]
                 with open(rules_path, "rb") as rules:
                     names, reply = rules.read().split(b" ", 1)
-                sent = (b"|".join(w.split(b"\r\n")[1] for w in words[:n]) for n in (1, 2))
+                sent = [b"|".join(w.split(b"\r\n")[1] for w in words[:n]) for n in (1, 2)]
+                if sent[0].startswith(b"EVAL") and words[2] == b"$1\r\n0\r\n":
+                    sent.append(b"KEYLESS")
                 if any(name in names.split(b",") for name in sent):
                     self.wfile.write(reply)
                 else:

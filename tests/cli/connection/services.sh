@@ -99,11 +99,13 @@ done
 wait $crowd
 check 'four clients take turns' is "$(wc -l <"$work/turns")" 20
 
+# The other two show no eviction policy.
+exclusion=$([ "$service" = haproxy ] && echo yes || echo not checked)
 queue=$([ "$service" = haproxy ] && echo yes || echo no)
 run 120 "$dlock" doctor
 check 'doctor: finds no problem' is "$status" 1
 check 'doctor: says what works' \
-    says "exclusion: yes, fence: yes, queue: $queue, several holders: yes"
+    says "exclusion: $exclusion, fence: yes, queue: $queue, several holders: yes"
 [ "$service" != twemproxy ] || check 'doctor: names the cause' says 'does not accept SUBSCRIBE'
 
 if [ "$service" = twemproxy ]; then

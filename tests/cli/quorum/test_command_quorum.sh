@@ -90,6 +90,7 @@ order kill 1
 run 120 "$dlock" doctor
 check 'doctor: a server that denies INFO' finds_at 0 problem vote
 check 'doctor: a dead server' finds_at 1 warning server
+check 'doctor: does not vouch for a dead server' says 'fence: not checked'
 check 'doctor: counts the other three' finds warning 'quorum  *3 of 5'
 run 60 "$dlock" "$key" true
 check 'three of five servers grant a lock' is "$status" 0

@@ -179,7 +179,8 @@ check 'doctor tries no command that changes or saves settings or users' eval \
         ! replies "$url" "^acl\|^info" acl log'
 ask "$url" config resetstat >/dev/null
 doctor
-check 'the counts were reset: doctor does not claim to know' finds ok 'restart  *unknown'
+check 'the counts were reset: doctor does not claim to know' \
+    finds warning 'restart  *not checked: unknown'
 halt "$url"
 
 : >"$work/users"

@@ -1,0 +1,196 @@
+/* Visits a master's replicas. Settings and users are not replicated, and a failover brings those of
+ * a replica into use. */
+#include "cli/base/login.h"
+#include "cli/doctor/doctor.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* A healthy replica acknowledges once a second, and INFO counts whole seconds. */
+enum { HEALTHY_LAG_S = 2 };
+
+/* --- replicas that are not connected */
+
+/* Sentinel does not need a replica, so the status stays. */
+static void warn_of_lone_master(struct report *report)
+{
+    enum level worst = report->worst;
+    say(report, LEVEL_WARNING, "replicas", "none, so Sentinel cannot replace this master: add one");
+    report->worst = worst;
+}
+
+static void warn_of_down_replicas(struct report *report, long long connected)
+{
+    report->unchecked |= WORKS_ALL;
+    say(report, LEVEL_WARNING, "replicas",
+        "not checked: %lld of %d not connected; a failover to such a replica loses locks: repair "
+        "it, or remove it with %s",
+        report->known_replicas - connected, report->known_replicas,
+        report->has_sentinels ? "SENTINEL RESET" : "CLUSTER FORGET");
+}
+
+bool warn_of_absent_replicas(struct report *report, long long connected)
+{
+    bool is_unknown = report->known_replicas == REPLICAS_UNKNOWN;
+    bool was_replicated = server_number(&report->server, "repl_backlog_active") != 0;
+
+    if (connected >= 0 && report->known_replicas > connected) {
+        warn_of_down_replicas(report, connected);
+    } else if (is_unknown && report->has_sentinels) {
+        say_unchecked(report, WORKS_EXCLUSION, "replicas",
+                      "only the sentinels know whether one is down: allow +sentinel|master there");
+    } else if (connected == 0 && report->has_sentinels) {
+        warn_of_lone_master(report);
+    } else if (connected == 0 && is_unknown && was_replicated) {
+        say_unchecked(report, WORKS_EXCLUSION, "replicas",
+                      "none is connected, but this server has had one, or has been one; a failover "
+                      "to a replica that is down now loses locks");
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* --- replicas that the master lists */
+
+/* `fields` is the replica's line in the master's INFO. */
+static void check_replica_lag(struct report *report, const char *name, const char *fields)
+{
+    struct value state = list_field(fields, "state");
+    struct value shown = list_field(fields, "lag");
+    long long lag = strtoll(shown.text, NULL, 10);
+
+    if (strcmp(state.text, "online") != 0) {
+        say(report, LEVEL_WARNING, "replica lag",
+            "%s: not synchronized yet (%s): if that lasts, read the replica's log", name,
+            state.text);
+    } else if (shown.text[0] == '\0') {
+        say(report, LEVEL_WARNING, "replica lag", "%s: not checked: INFO does not show it", name);
+    } else if (lag > HEALTHY_LAG_S) {
+        say(report, LEVEL_WARNING, "replica lag",
+            "%s: %lld s; a failover to this replica can lose the locks of that time: check its "
+            "load and its network",
+            name, lag);
+    } else {
+        say(report, LEVEL_OK, "replica lag", "%s: %lld s", name, lag);
+    }
+}
+
+/* Returns NULL, or the reason why the replica cannot be checked. The caller closes its factory. */
+static const char *open_replica(const struct report *report, const char *host, long port,
+                                struct server *replica)
+{
+    if (!is_address(host, port)) {
+        return "The master reports no valid address for this replica.";
+    }
+
+    dlock_config config = report->config;
+    config.host = host;
+    config.port = (int)port;
+    replica->factory = login_open(report->url, config, &replica->error);
+    if (replica->factory == NULL || !server_read_info(replica)) {
+        return replica->error.text;
+    }
+
+    /* The address is the one that the master sees. With NAT it may mean another server here. */
+    if (!server_follows(replica, &report->server)) {
+        return "The server at this address is not a synchronized replica of this master.";
+    }
+    return NULL;
+}
+
+static void warn_of_unread_clock(struct report *report, const char *name, const char *why)
+{
+    say(report, LEVEL_WARNING, "replica time", "%s: clock not checked: %s", name, why);
+}
+
+/* Expiries are replicated as absolute times, so the clocks of master and replica must agree. */
+static void check_replica_clock(struct report *report, const char *name, struct server *replica)
+{
+    struct clock_offset clock = {0, 0};
+    if (!report->has_clock) {
+        warn_of_unread_clock(report, name, "The master's clock is unknown.");
+        return;
+    }
+    if (!server_read_clock(replica, &clock)) {
+        warn_of_unread_clock(report, name, replica->error.text);
+        return;
+    }
+
+    int64_t ahead_ms = clock.ahead_ms - report->clock.ahead_ms;
+    bool apart = llabs(ahead_ms) > CLOCK_MS + clock.error_ms + report->clock.error_ms;
+    say(report, apart ? LEVEL_WARNING : LEVEL_OK, "replica time",
+        "%s: clock is %+.3f s from the master's%s", name, (double)ahead_ms / 1000,
+        apart ? "; after a failover locks expire early or late: synchronize the clocks" : "");
+}
+
+/* report->server is the replica. `failure` is as from open_replica. */
+static void check_as_master(struct report *report, const char *failure, long long connected)
+{
+    dlock_factory *factory = report->server.factory;
+    bool refuses_login = failure != NULL && factory != NULL && dlocki_tool_refuses_login(factory);
+    bool has_no_priority = strcmp(server_info(&report->server, "slave_priority").text, "0") == 0;
+
+    if (refuses_login) {
+        report->fails_later |= WORKS_ALL;
+        say(report, LEVEL_PROBLEM, "rights",
+            "no lock works after a failover, so give it the master's user and password: %s",
+            failure);
+    } else if (failure != NULL) {
+        say_unchecked(report, WORKS_ALL, "settings",
+                      "make sure that it has the master's settings and users");
+    } else if (has_no_priority && !report->in_cluster) {
+        say(report, LEVEL_OK, "role", "replica-priority 0 keeps it from becoming the master");
+    } else {
+        check_replica_rights(report);
+        check_replica_settings(report, connected);
+    }
+}
+
+static void check_replica(struct report *report, const char *fields, long long connected)
+{
+    struct value host = list_field(fields, "ip");
+    long port = strtol(list_field(fields, "port").text, NULL, 10);
+    struct value name = address_text(host.text, port);
+    check_replica_lag(report, name.text, fields);
+
+    struct server replica = {.factory = NULL};
+    const char *failure = open_replica(report, host.text, port, &replica);
+    if (failure != NULL) {
+        warn_of_unread_clock(report, name.text, failure);
+    } else {
+        check_replica_clock(report, name.text, &replica);
+    }
+
+    const struct server master = report->server;
+    const struct value master_name = report->name;
+    report->server = replica;
+    report->name = name;
+    report->is_replica = true;
+    check_as_master(report, failure, connected);
+
+    report->is_replica = false;
+    report->name = master_name;
+    report->server = master;
+    dlock_close(replica.factory);
+}
+
+void check_each_replica(struct report *report, long long connected)
+{
+    int listed = 0;
+    for (;; listed++) {
+        char name[32];
+        snprintf(name, sizeof name, "slave%d", listed);
+        struct value fields = server_info(&report->server, name);
+        if (fields.text[0] == '\0') {
+            break;
+        }
+        check_replica(report, fields.text, connected);
+    }
+
+    if (listed < connected) {
+        say_unchecked(report, WORKS_ALL, "replicas", "INFO has the addresses of %d of %lld", listed,
+                      connected);
+    }
+}

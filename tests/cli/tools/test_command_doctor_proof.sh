@@ -1,0 +1,266 @@
+#!/bin/sh
+# doctor says "ok" or "yes" only of what it has read or tried, on every server that can come to
+# grant a lock.
+#
+#     sh tests/cli/tools/test_command_doctor_proof.sh build/debug/dlock
+#
+# Needs redis-server 7 with TLS, redis-cli, openssl, python3 and a C compiler; uses only its own
+# servers.
+# shellcheck disable=SC2016,SC2034 # strings and variables for eval
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/cli/tools/test_command_doctor_proof.sh PROGRAM}")
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/command/command.sh
+. tests/harness/command/restarts.sh
+
+sound='save ""
+appendonly yes
+tcp-keepalive 10
+repl-diskless-sync no'
+patience='connect_timeout_ms=30000&command_timeout_ms=30000'
+all_yes='exclusion: yes, fence: yes, queue: yes, several holders: yes'
+none_checked='exclusion: not checked, fence: not checked, queue: not checked'
+
+# doctor URL [PREFIX]
+doctor() {
+    target=$1
+    shift
+    case $target in *\?*) joint='&' ;; *) joint='?' ;; esac
+    run 120 "$dlock" doctor -u "$target$joint$patience" "$@"
+}
+# On a loaded machine the warning that a lock is slow is correct.
+keeps_status_0() { is "$status" "$(grep -c -m 1 '^warning  *lock .*acquired and released' "$out")"; }
+# user SERVER RULE...: has the documented rights, and then these rules.
+user() {
+    server=$1
+    shift
+    documented_user "$@" | ask "$server" >/dev/null
+}
+login_at() { echo "redis://locker:password@${1#redis://}"; }
+
+# --- one server
+
+serve "$sound" && master=$url
+locker=$(login_at "$master")
+
+user "$master" -info
+doctor "$locker" orders:
+check 'an unread policy: exclusion is not checked' \
+    eval 'finds warning "works here *exclusion: not checked, fence: yes," && is "$status" 1'
+
+doctor "$locker"
+check 'no prefix: doctor asks for it, and blames no right' \
+    eval 'says "Pass the prefix" && ! says "lock needs" && is "$status" 77'
+doctor "$locker?$patience unix://$work/none"
+check 'no prefix in a quorum: nothing is checked' eval 'says "the prefix" && says "$none_checked"'
+user "$master" -pttl
+doctor "$locker" orders:
+check 'a missing command: the prefix is not blamed' eval 'is "$status" 77 && ! says prefix'
+
+user "$master" -del
+doctor "$locker" orders:
+check 'releases fail: a problem' eval 'finds problem lock && ! says "and released"'
+
+user "$master" '+info +config|get -zincrby'
+doctor "$locker" orders:
+check 'a right that no test lock uses: a warning' \
+    eval 'finds warning rights && says "allow +zincrby" && says "fence: not checked"'
+check 'a right that no test lock uses: the status stays' keeps_status_0
+
+scripts() { ask "$master" info memory | grep number_of_cached_scripts; }
+before=$(scripts)
+doctor "$locker" orders:
+check 'a second run leaves no further script on the server' is "$(scripts)" "${before:-no count}"
+
+user "$master" +info
+doctor "$locker" orders:
+check 'unread fsync: persistence is not ok' finds warning 'persistence  *not checked:'
+
+# --- proxies
+
+# front SERVER: sets `front` to a TCP address that follows the rules of `refuses`.
+front() {
+    rm -f "$work/front.sock" "$work/front.port"
+    python3 tests/cli/connection/front.py "$work/front.sock" "$(home_of "$1")/socket" \
+        "$work/rules" &
+    children="$children $!"
+    python3 tests/harness/command/forward.py "$work/front.sock" 0 >"$work/front.port" &
+    children="$children $!"
+    until_true 60 eval '[ -S "$work/front.sock" ] && [ -s "$work/front.port" ]'
+    front=redis://127.0.0.1:$(head -n 1 "$work/front.port")
+}
+refuses() { printf '%s -%s\r\n' "$1" "$2" >"$work/rules"; }
+
+front "$master"
+refuses KEYLESS "ERR wrong number of arguments for 'eval' command"
+doctor "$front"
+check 'a proxy that routes by key: no right is missing' eval 'finds ok rights && keeps_status_0'
+user "$master" -eval
+doctor "$(login_at "$front")" orders:
+check 'a proxy that routes by key: EVAL is still tried' finds problem 'rights .*allow'
+
+serve "$sound
+cluster-enabled yes
+cluster-announce-ip 127.0.0.1" && node=$url
+ask "$node" cluster addslotsrange 0 16383 >/dev/null
+until_true 60 replies "$node" cluster_state:ok cluster info
+front "$node"
+refuses SUBSCRIBE,ASKING "ERR unsupported command"
+doctor "$front"
+check 'a proxy before a cluster: its waiters poll' says 'fence: yes, queue: no,'
+check 'a proxy before a cluster: a command that it lacks is no missing right' not says +asking
+
+# The node listens only on 127.0.0.1.
+ask "$node" config set cluster-announce-ip 127.0.0.2 >/dev/null
+doctor "$front"
+check 'a proxy before a hidden cluster: its nodes are not checked' \
+    eval 'says "exclusion: not checked" && is "$status" 1'
+halt "$node"
+
+# --- replicas
+
+serve "$sound
+replicaof 127.0.0.1 ${master##*:}" && replica=$url
+until_true 60 replies "$master" state=online info replication
+until_true 60 replies "$replica" link_status:up info replication
+# on_replica LEVEL CHECK [TEXT]
+on_replica() { grep -q "^$1  *$2  *replica ${replica#redis://}: .*${3-}" "$out"; }
+sets() { ask "$replica" config set "$@" >/dev/null; }
+
+doctor "$master"
+check 'a sound replica: all works' eval 'on_replica ok eviction && says "$all_yes" && is "$status" 1'
+check 'a plain URL: no partition is named' not says partition
+
+sets maxmemory 1gb maxmemory-policy allkeys-lru appendonly no
+doctor "$master"
+check 'a replica evicts: a problem' \
+    eval 'on_replica problem eviction && says "exclusion: at risk" && is "$status" 2'
+check 'a replica has no persistence: a warning' on_replica warning persistence 'restart frees'
+doctor "$master" --json
+check 'JSON names that replica' grep -q "\"eviction\", .*\"server\": \"${replica#redis://}\"" "$out"
+sets replica-priority 0
+doctor "$master"
+check 'a replica that is never promoted may evict' eval 'says "$all_yes" && is "$status" 1'
+sets replica-priority 100 maxmemory 0 maxmemory-policy noeviction
+
+user "$master" +info
+doctor "$locker" orders:
+check 'a replica lacks the user: a problem' \
+    eval 'on_replica problem rights && says "exclusion: until a failover" && is "$status" 2'
+user "$replica" +info
+doctor "$locker" orders:
+check 'a replica has the same user: its rights are ok' \
+    eval 'on_replica ok rights && says "exclusion: yes" && is "$status" 1'
+for rules in -del -eval 'resetkeys ~orders:*'; do
+    user "$replica" +info "$rules"
+    doctor "$locker" orders:
+    check "a replica's user has $rules: a problem" on_replica problem rights
+done
+user "$replica" +info resetchannels
+doctor "$locker" orders:
+check "a replica's user has no channels: the queue ends with a failover" \
+    eval 'says "fence: yes, queue: until a failover" && is "$status" 1'
+user "$replica"
+doctor "$locker" orders:
+check 'a replica cannot be read: not checked' eval 'says "$none_checked" && is "$status" 1'
+
+# --- a name with several addresses
+
+cat >"$work/name.c" <<'END'
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <string.h>
+int getaddrinfo(const char *host, const char *service, const struct addrinfo *hints,
+                struct addrinfo **list)
+{
+    __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+    if (strcmp(host, "redis.test") != 0) {
+        return real(host, service, hints, list);
+    }
+    return real(getenv("FIRST"), service, hints, list) ||
+           real(getenv("SECOND"), service, hints, &(*list)->ai_next);
+}
+END
+${CC:-cc} -shared -fPIC -o "$work/name.so" "$work/name.c" -ldl
+# named FIRST SECOND [SCHEME [OPTIONS]]: runs doctor on a name with these two addresses.
+named() {
+    run 120 env LD_PRELOAD="$work/name.so" FIRST="$1" SECOND="$2" \
+        ASAN_OPTIONS="${ASAN_OPTIONS-}:verify_asan_link_order=0" \
+        "$dlock" doctor -u "${3-redis}://redis.test:$port?$patience${4-}"
+}
+# at NAME ADDRESSES ARGUMENT...: starts a sound server that listens on these addresses.
+at() {
+    printf '%s\n' "$sound" "bind $2" "appenddirname $1" "dbfilename $1.rdb" >"$work/$1.conf"
+    conf=$1
+    shift 2
+    launch_server "$conf" "$work/$conf.conf" "$@"
+    children="$children $server_pid"
+}
+
+# The master holds this port on 127.0.0.1, so no other test uses it.
+port=${master##*:}
+at first '127.0.0.2 127.0.0.3' --port "$port"
+at second 127.0.0.4 --port "$port"
+named 127.0.0.2 127.0.0.3
+check 'two addresses of one server: all works' eval 'says "$all_yes" && keeps_status_0'
+named 127.0.0.2 127.0.0.4
+check 'two masters: a problem' \
+    eval 'finds problem "lock  *127.0.0.4:$port granted" && says "exclusion: no," && is "$status" 2'
+check 'two masters: no key stays' is "$(redis-cli -s "$work/second.sock" dbsize)" 0
+
+redis-cli -s "$work/second.sock" replicaof 127.0.0.2 "$port" >/dev/null
+until_true 60 eval 'redis-cli -s "$work/second.sock" info | grep -q link_status:up'
+named 127.0.0.4 127.0.0.2
+check 'a master and its replica: no second master' not grep -E 'granted|second master' "$out"
+redis-cli -s "$work/second.sock" shutdown nosave
+
+at third '127.0.0.5' --port "$port"
+named 127.0.0.5 127.0.0.4
+check 'an address is down: not checked' finds warning 'works here *exclusion: not checked,'
+check 'an address is down: the status stays' keeps_status_0
+
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout "$work/key" \
+    -out "$work/cert" -days 2 -subj /CN=test -addext subjectAltName=DNS:redis.test 2>"$out"
+at secure '127.0.0.6 127.0.0.7' --port 0 --tls-port "$port" --tls-cert-file "$work/cert" \
+    --tls-key-file "$work/key" --tls-auth-clients no
+named 127.0.0.6 127.0.0.7 rediss "&tls_ca_file=$work/cert"
+check "TLS: each address needs only the name's certificate" says "$all_yes"
+
+# --- Sentinel
+
+serve "sentinel monitor m 127.0.0.1 ${master##*:} 1
+user blind on >word ~* &* +@all -sentinel|master" --sentinel && sentinel=$url
+until_true 60 replies "$sentinel" slaves=1 info sentinel
+watched=redis+sentinel://${sentinel#redis://}/m
+
+doctor "$watched"
+check 'Sentinel: the warning names the partition' finds warning 'replicas .*partition'
+doctor "$watched?replicas=1&replicas_timeout_ms=30000"
+check 'Sentinel with replicas=1: it does not' eval 'finds warning replicas && ! says partition'
+
+halt "$replica"
+until_true 60 replies "$master" connected_slaves:0 info replication
+doctor "$watched"
+check 'Sentinel, the replica is down: a warning, status 1' \
+    eval 'finds warning "replicas .*1 of 1 not" && is "$status" 1'
+check 'Sentinel, the replica is down: nothing is vouched for' says "$none_checked"
+doctor "$watched?sentinel_username=blind&sentinel_password=word"
+check 'Sentinel does not tell: not checked' finds warning 'replicas  *not checked: only the'
+doctor "$master"
+check 'a plain URL, the replica is down: not checked' \
+    eval 'finds warning "replicas  *not checked:" && keeps_status_0'
+
+ask "$sentinel" sentinel reset m >/dev/null
+doctor "$watched"
+check 'Sentinel without replicas: a warning, and the status stays' \
+    eval 'finds warning "replicas  *none," && keeps_status_0'
+
+serve "$sound" && port=${url##*:}
+named 127.0.0.1 ::1
+check 'localhost with one listener: all works' says "$all_yes"
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
