@@ -21,18 +21,16 @@ static void make_printable(char *text)
     }
 }
 
-void say(struct report *report, enum level level, const char *subject, const char *format, ...)
+enum { TEXT_MAX = 1024 };
+
+static void print_finding(struct report *report, enum level level, const char *subject,
+                          char text[TEXT_MAX])
 {
     char *name = report->name.text;
-    char text[1024];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
-    va_end(arguments);
     struct words words = words_take(report->server.factory);
     if (level != LEVEL_OK && words.text[0] != '\0') {
         size_t used = strlen(text);
-        snprintf(text + used, sizeof text - used, " (the server said: %s)", words.text);
+        snprintf(text + used, TEXT_MAX - used, " (the server said: %s)", words.text);
     }
     make_printable(text);
     make_printable(name);
@@ -50,21 +48,31 @@ void say(struct report *report, enum level level, const char *subject, const cha
                report->is_replica ? "replica " : "", name, name[0] != '\0' ? ": " : "", text);
     }
     report->began = true;
+}
+
+void say(struct report *report, enum level level, const char *subject, const char *format, ...)
+{
+    char text[TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+
+    print_finding(report, level, subject, text);
     report->worst = level > report->worst ? level : report->worst;
 }
 
 void say_unchecked(struct report *report, unsigned features, const char *subject,
                    const char *format, ...)
 {
-    char text[1024];
+    char text[TEXT_MAX] = "not checked: ";
+    size_t used = strlen(text);
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(text, sizeof text, format, arguments);
+    vsnprintf(text + used, sizeof text - used, format, arguments);
     va_end(arguments);
 
-    enum level worst = report->worst;
-    say(report, LEVEL_WARNING, subject, "not checked: %s", text);
-    report->worst = worst;
+    print_finding(report, LEVEL_WARNING, subject, text);
     report->unchecked |= features;
 }
 
