@@ -198,9 +198,8 @@ static void check_url(struct report *report)
         return;
     }
 
-    unsigned works = check_locks(report, key);
-    bool may_blame_master = works == 0 && (report->fails & WORKS_EXCLUSION) != 0;
-    report->works &= may_blame_master ? WORKS_ALL : works;
+    /* What fails on one master may have failed here only because of this key. */
+    report->works &= check_locks(report, key) | report->fails;
 }
 
 bool check_cluster(struct report *report)

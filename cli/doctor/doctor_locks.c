@@ -32,15 +32,6 @@ static void on_handed_over(dlock_lock *lock, bool answer, void *user)
     *(bool *)user = answer;
 }
 
-/* The options of the command, but a quorum allows no lease that is longer than its abstain_ms. */
-dlock_options test_options(const struct report *report)
-{
-    int64_t most_ms = report->setup.abstain_ms > 0 ? report->setup.abstain_ms : NEVER;
-    return (dlock_options){.expiry_ms = earlier(DLOCK_DEFAULT_EXPIRY_MS, most_ms),
-                           .no_fence = report->is_plain,
-                           .label = report->is_plain ? NULL : "dlock doctor"};
-}
-
 /* Acquires, extends and releases the only kind of lock that works without scripts. */
 static bool lock_plainly(const struct report *report, const char *key, dlock_error *why)
 {

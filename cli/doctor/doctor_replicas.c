@@ -10,50 +10,6 @@
 /* A healthy replica acknowledges once a second, and INFO counts whole seconds. */
 enum { HEALTHY_LAG_S = 2 };
 
-/* --- replicas that are not connected */
-
-/* Sentinel does not need a replica, so the status stays. */
-static void warn_of_lone_master(struct report *report)
-{
-    enum level worst = report->worst;
-    say(report, LEVEL_WARNING, "replicas", "none, so Sentinel cannot replace this master: add one");
-    report->worst = worst;
-}
-
-static void warn_of_down_replicas(struct report *report, long long connected)
-{
-    report->unchecked |= WORKS_ALL;
-    say(report, LEVEL_WARNING, "replicas",
-        "not checked: %lld of %d not connected; a failover to such a replica loses locks: repair "
-        "it, or remove it with %s",
-        report->known_replicas - connected, report->known_replicas,
-        report->has_sentinels ? "SENTINEL RESET" : "CLUSTER FORGET");
-}
-
-bool warn_of_absent_replicas(struct report *report, long long connected)
-{
-    bool is_unknown = report->known_replicas == REPLICAS_UNKNOWN;
-    bool was_replicated = server_number(&report->server, "repl_backlog_active") != 0;
-
-    if (connected >= 0 && report->known_replicas > connected) {
-        warn_of_down_replicas(report, connected);
-    } else if (is_unknown && report->has_sentinels) {
-        say_unchecked(report, WORKS_EXCLUSION, "replicas",
-                      "only the sentinels know whether one is down: allow +sentinel|master there");
-    } else if (connected == 0 && report->has_sentinels) {
-        warn_of_lone_master(report);
-    } else if (connected == 0 && is_unknown && was_replicated) {
-        say_unchecked(report, WORKS_EXCLUSION, "replicas",
-                      "none is connected, but this server has had one, or has been one; a failover "
-                      "to a replica that is down now loses locks");
-    } else {
-        return false;
-    }
-    return true;
-}
-
-/* --- replicas that the master lists */
-
 /* `fields` is the replica's line in the master's INFO. */
 static void check_replica_lag(struct report *report, const char *name, const char *fields)
 {
@@ -176,8 +132,9 @@ static void check_replica(struct report *report, const char *fields, long long c
     dlock_close(replica.factory);
 }
 
-void check_each_replica(struct report *report, long long connected)
+static void check_each_replica(struct report *report)
 {
+    long long connected = server_number(&report->server, "connected_slaves");
     int listed = 0;
     for (;; listed++) {
         char name[32];
@@ -192,5 +149,12 @@ void check_each_replica(struct report *report, long long connected)
     if (listed < connected) {
         say_unchecked(report, WORKS_ALL, "replicas", "INFO has the addresses of %d of %lld", listed,
                       connected);
+    }
+}
+
+void check_server(struct report *report)
+{
+    if (check_master_settings(report)) {
+        check_each_replica(report);
     }
 }

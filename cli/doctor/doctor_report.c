@@ -1,4 +1,4 @@
-/* Prints the doctor's findings, and opens the server that they are about. */
+/* Prints the doctor's findings, and prepares the server and the test locks that they are about. */
 #include "cli/base/login.h"
 #include "cli/base/text.h"
 #include "cli/base/words.h"
@@ -112,6 +112,15 @@ void say_works(struct report *report)
         "exclusion: %s, fence: %s, queue: %s, several holders: %s", answer(report, WORKS_EXCLUSION),
         answer(report, WORKS_FENCE), answer(report, WORKS_QUEUE), answer(report, WORKS_SHARING));
     report->worst = worst;
+}
+
+/* The options of the command, but a quorum allows no lease that is longer than its abstain_ms. */
+dlock_options test_options(const struct report *report)
+{
+    int64_t most_ms = report->setup.abstain_ms > 0 ? report->setup.abstain_ms : NEVER;
+    return (dlock_options){.expiry_ms = earlier(DLOCK_DEFAULT_EXPIRY_MS, most_ms),
+                           .no_fence = report->is_plain,
+                           .label = report->is_plain ? NULL : "dlock doctor"};
 }
 
 void make_key_stem(const struct report *report, char key[DLOCK_KEY_MAX + 1])

@@ -102,6 +102,7 @@ static int world_gethostname(char *name, size_t size)
 #include "cli/base/url_file.c"
 #include "cli/base/url_text.c"
 #include "cli/base/words.c"
+#include "cli/doctor/doctor_absent.c"
 #include "cli/doctor/doctor_failover.c"
 #include "cli/doctor/doctor_nodes.c"
 #include "cli/doctor/doctor_replicas.c"

@@ -41,6 +41,8 @@ static inline void election_case(void)
     draft_add(&list, "empty h:1 master - 0 0 1 connected\nr1 h:1 slave m1 0 0 1 connected\n");
     draft_add(&list, "r0 h:1 slave%s m0 0 0 1 connected\n", flags);
 
+    DRAFT_CHECK(&list, replicas_of(list.text, "m0") == 1 && replicas_of(list.text, "m2") == 0);
+
     const enum failover got = failover_of(list.text, "m0");
     if (masters <= 2) {
         DRAFT_CHECK(&list, got == FAILOVER_FEW_MASTERS);

@@ -215,6 +215,10 @@ redis-cli -s "$work/second.sock" replicaof 127.0.0.2 "$port" >/dev/null
 until_true 60 eval 'redis-cli -s "$work/second.sock" info | grep -q link_status:up'
 named 127.0.0.4 127.0.0.2
 check 'a master and its replica: no second master' not grep -E 'granted|second master' "$out"
+redis-cli -s "$work/second.sock" config resetstat >/dev/null
+named 127.0.0.2 127.0.0.4
+check 'a master and its replica: the replica gets no test lock' \
+    eval '! redis-cli -s "$work/second.sock" info commandstats | grep -q cmdstat_evalsha'
 redis-cli -s "$work/second.sock" shutdown nosave
 
 at third '127.0.0.5' --port "$port"
@@ -228,6 +232,21 @@ at secure '127.0.0.6 127.0.0.7' --port 0 --tls-port "$port" --tls-cert-file "$wo
     --tls-key-file "$work/key" --tls-auth-clients no
 named 127.0.0.6 127.0.0.7 rediss "&tls_ca_file=$work/cert"
 check "TLS: each address needs only the name's certificate" says "$all_yes"
+
+serve "$sound" && port=${url##*:}
+named 127.0.0.1 ::1
+check 'localhost with one listener: all works' says "$all_yes"
+
+for i in 8 9; do
+    at "cluster$i" "127.0.0.$i" --port "$port" --cluster-enabled yes \
+        --cluster-config-file "nodes$i" --cluster-announce-ip "127.0.0.$i"
+    redis-cli -s "$work/cluster$i.sock" cluster addslotsrange 0 16383 >/dev/null
+done
+for i in 8 9; do
+    until_true 60 eval 'redis-cli -s "$work/cluster$i.sock" cluster info | grep -q state:ok'
+done
+named 127.0.0.8 127.0.0.9 redis+cluster
+check 'two clusters: a problem' eval 'finds problem "lock .*granted" && says "exclusion: no,"'
 
 # --- Sentinel
 
@@ -257,10 +276,6 @@ ask "$sentinel" sentinel reset m >/dev/null
 doctor "$watched"
 check 'Sentinel without replicas: a warning, and the status stays' \
     eval 'finds warning "replicas  *none," && keeps_status_0'
-
-serve "$sound" && port=${url##*:}
-named 127.0.0.1 ::1
-check 'localhost with one listener: all works' says "$all_yes"
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
