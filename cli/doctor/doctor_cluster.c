@@ -182,8 +182,8 @@ static bool check_master(struct report *report, struct node *node, const dlock_f
     return true;
 }
 
-/* Clients use the URL. A proxy may allow less than the nodes do, and a name may also lead to another
- * cluster. */
+/* Clients use the URL. A proxy may allow less than the nodes do, and a name may also lead to
+ * another cluster. */
 static void check_url(struct report *report)
 {
     char key[DLOCK_KEY_MAX + 1];

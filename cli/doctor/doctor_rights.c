@@ -1,5 +1,5 @@
-/* Judges the user's rights. A test lock does not use all of them, and a replica grants no test lock,
- * so a script asks the server for each right. It changes nothing, and adds nothing to ACL LOG. */
+/* Judges the user's rights. A test lock does not use all of them, and a replica grants no test
+ * lock. So a script asks the server for each right, which changes nothing there. */
 #include "cli/base/words.h"
 #include "cli/doctor/doctor.h"
 

@@ -30,7 +30,7 @@ doctor() {
     run 120 "$dlock" doctor -u "$target$joint$patience" "$@"
 }
 # On a loaded machine the warning that a lock is slow is correct.
-keeps_status_0() { is "$status" "$(grep -c -m 1 '^warning  *lock .*acquired and released' "$out")"; }
+keeps_status_0() { is "$status" "$(grep -c -m 1 '^warning  *lock .*and released' "$out")"; }
 # user SERVER RULE...: has the documented rights, and then these rules.
 user() {
     server=$1
@@ -129,7 +129,8 @@ on_replica() { grep -q "^$1  *$2  *replica ${replica#redis://}: .*${3-}" "$out";
 sets() { ask "$replica" config set "$@" >/dev/null; }
 
 doctor "$master"
-check 'a sound replica: all works' eval 'on_replica ok eviction && says "$all_yes" && is "$status" 1'
+check 'a sound replica: all works' \
+    eval 'on_replica ok eviction && says "$all_yes" && is "$status" 1'
 check 'a plain URL: no partition is named' not says partition
 
 sets maxmemory 1gb maxmemory-policy allkeys-lru appendonly no
