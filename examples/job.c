@@ -3,13 +3,15 @@
  * For cron, with the same line on every host. The lock stays held until SECONDS after the start,
  * even if the command finishes sooner, so that a host which starts late finds it held. Choose
  * SECONDS longer than the spread of the start times, and shorter than the interval minus that
- * spread. A command that takes longer holds the lock until it ends. If the command fails, the lock
- * is released, and a host that starts later tries again.
+ * spread. A command that takes longer holds the lock until it ends. If the command fails, or INT or
+ * TERM cuts it short, the lock is released, and a host that starts later tries again. If the server
+ * is down at the start, no host runs the command.
  *
  * This short example has limits that `dlock --keep` (in cli/) does not have:
  * - If the lock is lost, it ends only the command's process group. Programs that run under timeout,
  *   setsid or a shell with job control are in other groups.
- * - If job is killed with KILL, the command is killed, but the command's children are not.
+ * - If job is killed with KILL, the command is killed, but the command's children are not. The lock
+ *   then stays held for up to 30 s, and a host that starts in that time skips the command.
  * - If job is stopped, the command keeps running after the lock has expired.
  *
  *     cc -I. examples/job.c -lhiredis -lpthread -o job
@@ -28,7 +30,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LEASE_MS = 10000, TERM_BEFORE_MS = 1300, KILL_BEFORE_MS = 300 };
+enum { TERM_BEFORE_MS = 1300, KILL_BEFORE_MS = 300 };
 enum { LOST = 75, NO_SERVER = 69, USAGE = 64, CANNOT_RUN = 127 };
 
 static volatile sig_atomic_t asked_to_end;
@@ -94,7 +96,25 @@ static int watch(pid_t child, const dlock_lock *lock)
     if (terminated) {
         kill(-child, SIGKILL);   /* a child of the command may have ignored TERM */
     }
+    if (terminated && status == 0) {
+        return 128 + SIGTERM;   /* the command has stopped cleanly, but has not finished */
+    }
     return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+/* Leaves the lock held until that time. While the server is down, it retries until the lock is
+ * lost. */
+static bool keep_until(dlock_lock *lock, int64_t until)
+{
+    int64_t rest_ms = until - now_ms();
+    while (rest_ms > 0 && !dlock_release_after(lock, rest_ms)) {
+        if (dlock_why(lock)->code != DLOCK_UNREACHABLE) {
+            return false;
+        }
+        sleep(1);
+        rest_ms = until - now_ms();
+    }
+    return true;
 }
 
 int main(int argc, char **argv)
@@ -118,7 +138,7 @@ int main(int argc, char **argv)
     sigprocmask(SIG_BLOCK, &signals, &unblocked);
 
     dlock_lock lock = DLOCK_INIT;   /* if it is still held, dlock_close() releases it */
-    dlock_options options = {.expiry_ms = LEASE_MS, .auto_renew = true};
+    dlock_options options = {.auto_renew = true};
     int status = 0;
     if (dlock_acquire(factory, &lock, argv[2], &options)) {
         char fence[24];
@@ -131,8 +151,7 @@ int main(int argc, char **argv)
                     dlock_is_acquired(&lock) ? "The lock was not renewed in time."
                                              : dlock_why(&lock)->text);
             status = LOST;
-        } else if (status == 0 && now_ms() < until &&
-                   !dlock_release_after(&lock, until - now_ms())) {
+        } else if (status == 0 && !keep_until(&lock, until)) {
             fprintf(stderr, "job: a late host may run the job again: %s\n", dlock_why(&lock)->text);
         }
     } else if (dlock_why(&lock)->code != DLOCK_BUSY) {   /* BUSY: another host runs the job */

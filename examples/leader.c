@@ -1,8 +1,11 @@
 /* leader - of all who run this, on whatever machines, one at a time leads
  *
  * Start it twice, and stop the one that leads with Ctrl-C: the other takes over at once. Kill it
- * with -9: the other takes over when the lease ends. Stop the server: the leader steps down when it
- * can no longer prove that it leads.
+ * with -9: the other takes over when the lease ends, within 30 s. Stop the server: the leader steps
+ * down when it can no longer prove that it leads.
+ *
+ * The leader outlasts a short restart of the server. To keep it through a failover, set expiry_ms
+ * from the table in docs/renewal.md. A longer lease makes a takeover after a crash slower.
  *
  * The leader puts its address into the lock's label. The followers watch the lock, and print that
  * address. Give each process its own address; the default is HOST:PID.
@@ -86,7 +89,7 @@ int main(int argc, char **argv)
     }
     signal(SIGINT, on_signal);
     signal(SIGTERM, on_signal);
-    dlock_options options = {.expiry_ms = 3000, .wait_ms = DLOCK_FOREVER, .auto_renew = true};
+    dlock_options options = {.wait_ms = DLOCK_FOREVER, .auto_renew = true};
     options.label = address;
     int status = 0;
     while (!ended && status == 0) {

@@ -2,7 +2,8 @@
  *
  * Each of eight jobs waits for one of N seats. The seat's number tells the job which GPU it may
  * use. Start the program twice: no GPU ever has two jobs. Kill one with -9: its GPUs are free again
- * when their leases expire.
+ * when their leases expire. A job that ends while the server is down counts as failed, because it
+ * cannot release its seat.
  *
  *     cc -I. examples/pool.c -lhiredis -lpthread -o pool
  *     ./pool redis://127.0.0.1:6379 3

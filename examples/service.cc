@@ -1,8 +1,9 @@
 /* service - the work is in shards, and each is done by one process at a time, on whatever host
  *
  * Start it twice. The second one waits for every shard, and takes them over when the first one is
- * stopped, or within three seconds after it was killed. A thread stops working when it loses its
- * lock. Ctrl-C ends both the threads that work and those that wait.
+ * stopped, or within one lease, 30 s, after it was killed. A thread stops working when it loses its
+ * lock. Ctrl-C ends both the threads that work and those that wait. To keep the locks through a
+ * failover, choose a longer lease from the table in docs/renewal.md.
  *
  *     c++ -I. examples/service.cc -lhiredis -lpthread -o service
  *     ./service redis://127.0.0.1:6379
@@ -30,7 +31,7 @@ static void work(int /* shard */, uint64_t /* fence */)
 
 static void serve(const dlock::factory *locks, int shard)
 {
-    const auto options = dlock::options().expiry(3s).renew().wait_forever().cancel_token(ended);
+    const auto options = dlock::options().renew().wait_forever().cancel_token(ended);
     while (!dlock_token_is_cancelled(&ended)) {
         if (dlock::lock lock = locks->acquire("service:" + std::to_string(shard), options)) {
             std::printf("shard %d: begins\n", shard);

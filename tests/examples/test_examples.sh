@@ -4,12 +4,13 @@
 # examples/job: a command that many start and one runs. examples/service: threads that wait or work.
 # examples/pool: jobs that share a few GPUs.
 #
-#     sh tests/examples/test_examples.sh build/debug
+#     sh tests/examples/test_examples.sh build/debug build/debug/dlock
 #
 # About a minute. Needs redis-server, redis-cli, timeout and /proc; uses servers of its own only.
 set -u
 
-build=${1:?usage: sh tests/examples/test_examples.sh DIRECTORY-OF-THE-PROGRAMS}
+build=${1:?usage: sh tests/examples/test_examples.sh DIRECTORY-OF-THE-PROGRAMS [DLOCK]}
+dlock=$(realpath "${2:-$build/dlock}")
 programs='loop_poll loop_libuv loop_libevent'
 . tests/harness/shell/checks.sh
 . tests/harness/shell/closed.sh
@@ -256,6 +257,11 @@ for signal in TERM:143 KILL:137; do
     check "job, SIG${signal%:*}: the command ends, too" until_true 20 no_process
     redis del backup >/dev/null
 done
+start "$build/job" "$url" backup 600 sh -c 'trap "exit 0" TERM; echo works; sleep 1000 & wait'
+check 'job, a command that stops cleanly: it runs' until_true 20 says works
+end TERM
+check 'job, a command that stops cleanly: that is no success' is "$status" 143
+check 'job, a command that stops cleanly: the lock is released' is "$(redis exists backup)" 0
 start "$build/job" "$url" backup 600 sh -c 'trap "" TERM; echo works; sleep 1000; sleep 1000'
 check 'job, the lock is lost: the command runs' until_true 20 says works
 redis del backup >/dev/null
@@ -328,6 +334,28 @@ for arguments in '' "$url 0" "$url 3x" 'what://is/this 3'; do
     run 20 "$build/pool" $arguments
     check "pool $arguments: status 64" is "$status" 64
 done
+
+# ------------------------------------------------------- leader.service: the steps to install it
+
+# install_unit URL: runs the steps of the unit's comment, below $work/etc, and without systemd.
+install_unit() {
+    mkdir -p "$work/etc/systemd/system"
+    steps=$(sed -n "s|/etc/|$work&|g; s/-w 10/-w 2/; s/^#     //p" examples/leader.service)
+    run 60 env -C examples PATH="${dlock%/*}:$PATH" sh -c "
+        editor() { echo 'DLOCK_URL=$1' >\"\$1\"; }
+        systemctl() { echo \"systemctl \$*\"; }
+        $steps"
+}
+redis flushall >/dev/null
+install_unit "unix://$missing_socket"
+check 'leader.service, no server: nothing is installed' \
+    is "$status $(ls "$work/etc/systemd/system")" '69 '
+check 'leader.service: only its owner reads the URL' is "$(stat -c %a "$work/etc/leader.env")" 600
+redis set leader other >/dev/null
+install_unit "$url"
+check 'leader.service: is installed while another host leads' \
+    cmp examples/leader.service "$work/etc/systemd/system/leader.service"
+check 'leader.service: and is started' says_only 'systemctl enable --now leader'
 
 # ------------------------------------------------- ten thousand each, at a server of their own
 

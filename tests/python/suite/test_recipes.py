@@ -1,4 +1,7 @@
-"""The recipes of docs/python.md, with the real frameworks."""
+"""The recipes of docs/python.md, with the real frameworks.
+
+tests/building/manual/test_events.sh takes them through duplicates, signals and a restart.
+"""
 import pathlib
 import re
 import subprocess
@@ -15,6 +18,13 @@ def record(*words):
     with open("work", "a") as file:
         print(*words, file=file)
 
+def is_sent(order):
+    with open("work") as file:
+        return any(line.startswith(f"{order} ") for line in file)
+
+async def is_paid(order):
+    return is_sent(order)
+
 async def charge(*words):
     record(*words)
 
@@ -26,9 +36,11 @@ DJANGO_SITE = """
 import django.conf, django.http, django.test, django.urls, django.views, unittest
 from django.utils.decorators import method_decorator
 
-def record_payment(order, fence):
+def is_paid(order):
+    return False
+
+def charge(order, fence):
     transaction.on_commit(lambda: record(order, locks.locked(f"lock:orders:{order}")), database)
-    return django.http.HttpResponse()
 
 sqlite = {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:", "ATOMIC_REQUESTS": True}
 django.conf.settings.configure(
@@ -84,7 +96,8 @@ def work(folder):
 
 def test_a_django_view_commits_before_it_releases(locks, server, tmp_path):
     recipe = samples(PAGE, "### A Django", "### A FastAPI")
-    method = textwrap.indent(recipe.replace("def pay(", "def post(self, "), "    ")
+    view = recipe[recipe.index("@transaction"):recipe.index("def record_payment")]
+    method = textwrap.indent(view.replace("def pay(", "def post(self, "), "    ")
     page = (pathlib.Path(__file__).parents[3] / PAGE).read_text()
     remedy = "".join(re.findall("`(@method_decorator.*)`", page))
     views = DJANGO_VIEWS.format(recipe=recipe, method=method, remedy=remedy)
@@ -103,7 +116,8 @@ def test_a_fastapi_endpoint(locks, server, tmp_path):
                          tmp_path):
         with locks.acquire("lock:orders:7") as mine:
             assert " 409 " in ask_web_server(address, "POST /orders/7/payment")
-        assert " 200 " in ask_web_server(address, "POST /orders/7/payment")
+        for _ in range(2):
+            assert " 200 " in ask_web_server(address, "POST /orders/7/payment")
 
     [(order, fence)] = work(tmp_path)
     assert order == "7" and int(fence) > mine.fence and not locks.locked("lock:orders:7")
