@@ -1,5 +1,5 @@
 #!/bin/sh
-# Cross-builds the guide's first program in a user's own folder, as DIRECTORY/build/program.exe.
+# Cross-builds the README's C program in a user's own folder, as DIRECTORY/build/program.exe.
 #
 #     consumer.sh cmake|meson DIRECTORY URL
 
@@ -10,8 +10,8 @@ gcc=x86_64-w64-mingw32-gcc-posix
 unset CC CFLAGS LDFLAGS
 mkdir -p "$2/subprojects/dlock"
 cp -R dlock.h CMakeLists.txt cmake meson.build meson_options.txt "$2/subprojects/dlock"
-awk '/^```c$/ { on = 1; next } on && /^```/ { exit } on' docs/guide.md |
-    sed "s|\"redis://[^\"]*\"|\"$3\"|" >"$2/program.c"
+awk '/^```c$/ { on = 1; next } on && /^```/ { exit } on' README.md |
+    sed "s|\"redis://[^\"]*\"|\"$3\"|; s|puts(\"|&acquired: |" >"$2/program.c"
 cd "$2"
 
 if [ "$1" = cmake ]; then

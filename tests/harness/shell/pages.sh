@@ -16,9 +16,12 @@ block_in_input() {
         END { if (!is_found) print "echo the page has no such block; exit 99" }' | sed 's/^    //'
 }
 
-# Prints the whole C program with which the guide begins.
+# Prints the README's C program, with which the guide begins. Its work is to print the fence.
 # shellcheck disable=SC2016 # backticks of Markdown
-first_program() { sed -n '/^```c$/,/^```$/{/^```$/q; /^```/!p;}' "$top/docs/guide.md"; }
+first_program() {
+    sed -n '/^```c$/,/^```$/{/^```$/q; /^```/!p;}' "$top/README.md" |
+        sed 's/puts(".*")/printf("acquired, fence %lld\\n", (long long)dlock_fence(\&lock))/'
+}
 
 # readme_session TARGET: the README's block that runs this target of make, with its output.
 readme_session() { sed -n "/^\$ make $1 /,/^\`\`\`\$/p" "$top/README.md" | sed '$d'; }
