@@ -351,7 +351,7 @@ install_unit "unix://$missing_socket"
 check 'leader.service, no server: nothing is installed' \
     is "$status $(ls "$work/etc/systemd/system")" '69 '
 check 'leader.service: only its owner reads the URL' is "$(stat -c %a "$work/etc/leader.env")" 600
-redis set leader other >/dev/null
+redis set leader other px 600000 >/dev/null
 install_unit "$url"
 check 'leader.service: is installed while another host leads' \
     cmp examples/leader.service "$work/etc/systemd/system/leader.service"
