@@ -173,10 +173,26 @@ static bool has_other_reason(const struct world *world, const struct socket *soc
            may_abstain(world, socket);
 }
 
+/* A client that notices a timeout this late, as after a suspension, closes the socket unparked. */
+static void late_timeout_note(const struct world *world, const struct socket *socket,
+                              struct outage *outage)
+{
+    int64_t since = socket->session.awaits_since;
+    bool is_overdue = socket->open && since > 0 && world->now - since >= PATIENCE_MOST_US;
+    if (is_overdue && outage->silent_since == 0) {
+        outage->silent_since = since;
+    }
+}
+
 void judge_redial(struct world *world, const struct socket *socket)
 {
     struct outage *outage = outage_of(world, socket);
-    if (outage == NULL || !may_be_redial(world, socket)) {
+    if (outage == NULL) {
+        return;
+    }
+
+    late_timeout_note(world, socket, outage);
+    if (!may_be_redial(world, socket)) {
         return;
     }
 

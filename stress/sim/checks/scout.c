@@ -3,6 +3,7 @@
  *
  * Here every address of a name leads to the same data. In a real move, only the scout finds another
  * server at the new address: one with another run id, and without the client's subscription. */
+#include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/world.h"
@@ -123,9 +124,22 @@ static bool has_met_a_fault(const struct world *world, const struct socket *scou
            was_delayed || client->disturbed_until[scout->server] > scout->dialled_at;
 }
 
+/* A move needs a new connection. During a slow lookup, attempts that had no address to dial may
+ * have used up the limit on connections, although the judge has seen none of them. */
+static void move_delay(struct world *world, const struct socket *scout)
+{
+    int64_t ended_at = world->clients[scout->client].knowledge.slow_lookup_at;
+    if (ended_at != 0 && world->now < ended_at + SECOND) {
+        hinder_dial(world, scout->client, scout->server, ended_at + SECOND);
+    }
+}
+
 void scout_ends(struct world *world, const struct socket *socket)
 {
     world->counts->harm.scouts++;
+    if (!socket->route.says_stay) {
+        move_delay(world, socket);
+    }
     if (!socket->route.says_stay && !has_met_a_fault(world, socket)) {
         return;
     }

@@ -88,6 +88,7 @@ struct knowledge {
     bool has_run_id[PODS];
     int64_t unproven_until; /* it may be unable to confirm a connection     */
     int64_t moved_at;       /* it last dialled a name that rotates or moved */
+    int64_t slow_lookup_at; /* its last slow lookup ends then; 0 = none has  */
     int64_t misled_until;   /* an address that is of no use may hold it up  */
     int64_t dissent_at;     /* a foreign sentinel last began to vote; 0 = never */
     bool was_misdirected;   /* it has sent a command to a wrong answer's address */

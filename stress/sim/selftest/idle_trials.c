@@ -340,6 +340,19 @@ static bool awaits_a_scout(struct world *world, bool excuse)
     return awaits_a_login(world, ROLE_SCOUT, 600, excuse ? 260 : 280);
 }
 
+static bool moves_after_a_slow_lookup(struct world *world, bool excuse)
+{
+    struct client *client = waiter_begin(world, LONG_MS, 1)->client;
+    world->strict_at = NEVER;
+    struct socket *scout = &world->sockets[net_connect(client, 0, false)];
+    scout->route.role = ROLE_SCOUT;
+    client->knowledge.slow_lookup_at = world->now - (excuse ? 900 : 1000) * MS;
+    net_close(world, scout);
+
+    script_run(world, 0, 20);
+    return sleeps_for(world, 90);
+}
+
 static bool awaits_a_sentinel(struct world *world, bool excuse)
 {
     waiter_begin(world, LONG_MS, 1);
@@ -382,6 +395,7 @@ const struct trial idle_trials[] = {
     {is_absent_after_a_grant, "it has been stopped since its pause after a confirmation ended"},
     {awaits_an_inbox, "its new inbox is still logging in"},
     {awaits_a_scout, "a scout has only just stopped making progress"},
+    {moves_after_a_slow_lookup, "it must move within a second of a slow lookup"},
     {awaits_a_sentinel, "it holds back its ask for a sentinel whose socket is silent"},
     {cannot_ask, "a fault since its last ask has kept it from the free lock"},
     {NULL, NULL},

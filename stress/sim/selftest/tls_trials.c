@@ -217,6 +217,16 @@ static bool redials_a_lone_server(struct world *world, bool excuse)
     return redials_after(world, excuse ? 10 : 9, 0);
 }
 
+static bool redials_after_a_suspension(struct world *world, bool excuse)
+{
+    struct socket *socket = dial(world);
+    socket->session.awaits_since = world->now;
+    world->now += PATIENCE_MOST_US - !excuse;
+    judge_redial(world, socket);
+    net_close(world, socket);
+    return redials_after(world, 2, 0);
+}
+
 static bool redials_three_times(struct world *world, bool excuse)
 {
     (void)redials_after(world, 2, 1);
@@ -268,6 +278,7 @@ const struct trial tls_trials[] = {
     {closes_within_a_reply, "the socket that it closes within a reply has timed out"},
     {redials_at_once, "the server that it redials after a short silence has a replica"},
     {redials_a_lone_server, "the lone server that it redials was silent for 10 s"},
+    {redials_after_a_suspension, "it has closed a socket that was silent too long to be parked"},
     {redials_three_times, "it tolerates a longer silence after each redial"},
     {redials_after_a_late_reply, "its silence began with a request before the last reply"},
     {redials_again_soon, "a replica has left between its two quick redials"},

@@ -84,6 +84,7 @@ struct lookup *resolver_begin(struct client *client, struct lookups *lookups, in
     *lookup = (struct lookup){host, world->now, names_answer(world, host)};
     if (is_affected(client, host)) {
         lookup->ends_at = least(world->calm_at, world->now + client->resolver.takes_us);
+        client->knowledge.slow_lookup_at = most(client->knowledge.slow_lookup_at, lookup->ends_at);
     }
     if (is_affected(client, host) && client->resolver.fails) {
         lookup->answer.count = 0;
