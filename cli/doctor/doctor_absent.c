@@ -33,9 +33,10 @@ bool warn_of_absent_replicas(struct report *report, long long connected)
     } else if (connected == 0 && report->has_sentinels) {
         warn_of_lone_master(report);
     } else if (connected == 0 && is_unknown && was_replicated) {
-        say_unchecked(report, WORKS_EXCLUSION, "replicas",
-                      "none is connected, but this server has had one, or has been one; a failover "
-                      "to a replica that is down now loses locks");
+        say_unchecked(
+            report, WORKS_EXCLUSION, "replicas",
+            "none is connected, but this server has had one (a backup with --rdb counts "
+            "too), or has been one; a failover to a replica that is down now loses locks");
     } else {
         return false;
     }

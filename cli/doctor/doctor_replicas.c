@@ -81,6 +81,37 @@ static void check_replica_clock(struct report *report, const char *name, struct 
         apart ? "; after a failover locks expire early or late: synchronize the clocks" : "");
 }
 
+/* With NAT, the address that the master sees may mean another server here. Clients use that address
+ * only if sentinels or a cluster announce it. */
+static void report_refused_login(struct report *report, const char *failure)
+{
+    if (!report->has_sentinels && !report->in_cluster) {
+        say_unchecked(report, WORKS_ALL, "rights",
+                      "if this address leads to the replica, no lock works after a failover, so "
+                      "give it the master's user and password: %s",
+                      failure);
+        return;
+    }
+
+    report->fails_later |= WORKS_ALL;
+    say(report, LEVEL_PROBLEM, "rights",
+        "no lock works after a failover, so give it the master's user and password: %s", failure);
+}
+
+/* A cluster's master can also have a plain replica, as for backups, which it never promotes. */
+static bool is_cluster_member(const struct server *replica)
+{
+    return server_number(replica, "cluster_enabled") != 0;
+}
+
+static void check_own_replicas(struct report *report)
+{
+    if (server_number(&report->server, "connected_slaves") > 0) {
+        say_unchecked(report, WORKS_ALL, "replicas",
+                      "its own replicas, which can become the master after a second failover");
+    }
+}
+
 /* report->server is the replica. `failure` is as from open_replica. */
 static void check_as_master(struct report *report, const char *failure, long long connected)
 {
@@ -89,22 +120,21 @@ static void check_as_master(struct report *report, const char *failure, long lon
     bool has_no_priority = strcmp(server_info(&report->server, "slave_priority").text, "0") == 0;
 
     if (refuses_login) {
-        report->fails_later |= WORKS_ALL;
-        say(report, LEVEL_PROBLEM, "rights",
-            "no lock works after a failover, so give it the master's user and password: %s",
-            failure);
+        report_refused_login(report, failure);
     } else if (failure != NULL) {
         say_unchecked(report, WORKS_ALL, "settings",
                       "make sure that it has the master's settings and users");
-    } else if (has_no_priority && !report->in_cluster) {
+    } else if (has_no_priority && !is_cluster_member(&report->server)) {
         say(report, LEVEL_OK, "role", "replica-priority 0 keeps it from becoming the master");
     } else {
         check_replica_rights(report);
         check_replica_settings(report, connected);
+        check_own_replicas(report);
     }
 }
 
-static void check_replica(struct report *report, const char *fields, long long connected)
+/* True: it follows a node of a cluster without being a member. */
+static bool check_replica(struct report *report, const char *fields, long long connected)
 {
     struct value host = list_field(fields, "ip");
     long port = strtol(list_field(fields, "port").text, NULL, 10);
@@ -130,12 +160,14 @@ static void check_replica(struct report *report, const char *fields, long long c
     report->name = master_name;
     report->server = master;
     dlock_close(replica.factory);
+    return report->in_cluster && failure == NULL && !is_cluster_member(&replica);
 }
 
 static void check_each_replica(struct report *report)
 {
     long long connected = server_number(&report->server, "connected_slaves");
     int listed = 0;
+    int outsiders = 0;
     for (;; listed++) {
         char name[32];
         snprintf(name, sizeof name, "slave%d", listed);
@@ -143,7 +175,13 @@ static void check_each_replica(struct report *report)
         if (fields.text[0] == '\0') {
             break;
         }
-        check_replica(report, fields.text, connected);
+        outsiders += check_replica(report, fields.text, connected);
+    }
+
+    bool has_hidden_a_member =
+        connected >= report->known_replicas && connected - outsiders < report->known_replicas;
+    if (has_hidden_a_member) {
+        (void)warn_of_absent_replicas(report, connected - outsiders);
     }
 
     if (listed < connected) {

@@ -111,6 +111,17 @@ doctor "$front"
 check 'a proxy before a cluster: its waiters poll' says 'fence: yes, queue: no,'
 check 'a proxy before a cluster: a command that it lacks is no missing right' not says +asking
 
+serve "$sound
+replicaof 127.0.0.1 ${node##*:}
+replica-priority 0
+maxmemory 1gb
+maxmemory-policy allkeys-lru"
+until_true 60 replies "$url" link_status:up info replication
+doctor "$node"
+check "a cluster's backup that is never promoted may evict" \
+    eval 'says "$all_yes" && is "$status" 1'
+halt "$url" KILL
+
 # The node listens only on 127.0.0.1.
 ask "$node" config set cluster-announce-ip 127.0.0.2 >/dev/null
 doctor "$front"
@@ -143,12 +154,26 @@ check 'JSON names that replica' grep -q "\"eviction\", .*\"server\": \"${replica
 sets replica-priority 0
 doctor "$master"
 check 'a replica that is never promoted may evict' eval 'says "$all_yes" && is "$status" 1'
-sets replica-priority 100 maxmemory 0 maxmemory-policy noeviction
+sets replica-priority 100 maxmemory 1 maxmemory-policy noeviction
+doctor "$master"
+check 'a full replica: locks work until a failover' says 'exclusion: until a failover'
+sets maxmemory 0 min-replicas-to-write 1
+doctor "$master"
+check 'a replica needs a replica: locks work until a failover' says 'exclusion: until a failover'
+sets min-replicas-to-write 0
+
+serve "$sound
+replicaof 127.0.0.1 ${replica##*:}"
+until_true 60 replies "$replica" connected_slaves:1 info replication
+doctor "$master"
+check "a replica's own replica: not checked" says "$none_checked"
+halt "$url" KILL
+until_true 60 replies "$replica" connected_slaves:0 info replication
 
 user "$master" +info
 doctor "$locker" orders:
-check 'a replica lacks the user: a problem' \
-    eval 'on_replica problem rights && says "exclusion: until a failover" && is "$status" 2'
+check "a plain URL, the replica's address refuses the user: not checked" \
+    eval 'on_replica warning rights "not checked" && says "$none_checked" && is "$status" 1'
 user "$replica" +info
 doctor "$locker" orders:
 check 'a replica has the same user: its rights are ok' \
@@ -260,6 +285,17 @@ doctor "$watched"
 check 'Sentinel: the warning names the partition' finds warning 'replicas .*partition'
 doctor "$watched?replicas=1&replicas_timeout_ms=30000"
 check 'Sentinel with replicas=1: it does not' eval 'finds warning replicas && ! says partition'
+
+ask "$replica" acl deluser locker >/dev/null
+doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
+check 'a replica lacks the user: a problem' \
+    eval 'on_replica problem rights && says "exclusion: until a failover" && is "$status" 2'
+
+serve "$sound" && stranger=$url
+serve "sentinel monitor m 127.0.0.1 ${stranger##*:} 1" --sentinel
+doctor "redis+sentinel://${sentinel#redis://},${url#redis://}/m"
+check 'sentinels name two masters: exclusion is at risk' \
+    eval 'finds warning "sentinels .*different" && says "exclusion: at risk" && is "$status" 1'
 
 halt "$replica"
 until_true 60 replies "$master" connected_slaves:0 info replication
