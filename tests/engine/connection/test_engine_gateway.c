@@ -194,6 +194,20 @@ TEST(a_wait_that_ends_during_a_gateways_restart_is_refused_and_does_not_fail_ope
     }
 }
 
+TEST(a_call_that_begins_and_ends_in_the_pause_after_a_refusal_is_refused)
+{
+    works_again(setup_begin(ONE_SERVER), "k");
+    gateway_restarts();
+    run(SETTLE);
+    struct call *first = ask_for(0, ONCE);
+    assert_fails(RECONNECT, first, DLOCK_REFUSED);
+
+    struct call *call = ask_for(0, WITH(.wait_ms = 5, .fail_open = true));
+    assert_fails(5, call, DLOCK_REFUSED);
+    assert_names_tls(&call->lock);
+    setup_end();
+}
+
 static void gateway_goes_down(void)
 {
     for (int i = 0; i < dlocki_most(the_world.address_count, 1); i++) {

@@ -209,6 +209,14 @@ TEST(fail_open_needs_a_silent_majority_and_no_sign_of_a_holder)
     quorum_end();
 }
 
+TEST(a_call_that_only_a_minority_has_refused_is_unreachable)
+{
+    quorum_begin("rkk..", 1);
+    struct call *call = ask_for(0, ONCE);
+    assert_fails(SETTLE, call, DLOCK_UNREACHABLE);
+    quorum_end();
+}
+
 TEST(a_wait_that_ends_during_an_attempt_uses_the_replies_so_far)
 {
     static const struct {
