@@ -13,6 +13,8 @@ cd "$(dirname "$0")/../../.." || exit 1
 
 plain='save ""
 repl-diskless-sync no'
+lasting="$plain
+appendonly yes"
 
 # steps HEADING VARIABLE=VALUE...: the operator's own commands only say that they have run.
 steps() {
@@ -46,7 +48,7 @@ check 'a quorum that lacks a server loses no second one' stops_with 'ping does n
 
 # pair SETTINGS: starts the old and the new server. The new one gets these settings too.
 pair() {
-    serve "$plain" && old=$url && serve "$plain
+    serve "$lasting" && old=$url && serve "$lasting
 $1" && new=$url
 }
 # move [LOGIN]
@@ -57,6 +59,10 @@ move() {
 has_sent_failover() { replies "$old" cmdstat_failover info commandstats; }
 
 pair 'user stranger on'
+ask "$new" set data 1 >/dev/null
+move
+check 'a move stops if the servers are swapped' stops_with 'the new server is not empty'
+ask "$new" del data >/dev/null
 move
 check 'a move stops if the users still differ' stops_with 'the users differ'
 check 'replication has not begun then' replies "$new" role:master info
