@@ -85,7 +85,7 @@ check 'the old server then grants locks' grants "$old"
 kill -s CONT "$frozen"
 
 pair 'masterauth secret'
-documented_user | ask "$old" >/dev/null
+documented_user +info | ask "$old" >/dev/null
 ask "$new" config set requirepass secret >/dev/null
 ask "$old" config set requirepass secret >/dev/null
 move default:secret@
