@@ -189,7 +189,8 @@ for way in 'TERM guard' 'INT dlock'; do
     key=late-${way% *}
     rm "$work/may-end"
     # shellcheck disable=SC2086 # words
-    start env --default-signal nohup "$dlock" --drain --once job "$key" sh "$work/leaves-worker" $way
+    start env --default-signal nohup "$dlock" --drain --once job "$key" \
+        sh "$work/leaves-worker" $way
     until_true 20 says ready
     kill -s HUP "$running" && sleep 0.3 && echo "$running" >"$work/may-end"
     ends
