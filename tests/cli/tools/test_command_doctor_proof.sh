@@ -291,9 +291,21 @@ doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
 check 'a replica lacks the user: a problem' \
     eval 'on_replica problem rights && says "exclusion: until a failover" && is "$status" 2'
 
+# watcher SERVER: starts another sentinel, and adds it to `listed`.
+watcher() {
+    serve "sentinel monitor m 127.0.0.1 ${1##*:} 1
+user blind on >word ~* &* +@all -sentinel|master" --sentinel
+    until_true 60 eval 'ask "$url" sentinel master m | grep -qxE "[0-9a-f]{40}"'
+    listed=${listed:+$listed,}${url#redis://}
+}
+serve "$sound" && usual=$url
 serve "$sound" && stranger=$url
-serve "sentinel monitor m 127.0.0.1 ${stranger##*:} 1" --sentinel
-doctor "redis+sentinel://${sentinel#redis://},${url#redis://}/m"
+watcher "$usual" && watcher "$usual" && watcher "$stranger"
+both=redis+sentinel://$listed/m
+doctor "$both?sentinel_username=blind&sentinel_password=word"
+check 'sentinels name two addresses, and hide the run ids: not checked' \
+    eval 'finds warning "sentinels  *not checked:" && ! says "at risk"'
+doctor "$both"
 check 'sentinels name two masters: exclusion is at risk' \
     eval 'finds warning "sentinels .*different" && says "exclusion: at risk" && is "$status" 1'
 
