@@ -17,30 +17,13 @@ may_unshare() { [ "$(id -u)" -eq 0 ] && unshare --net --mount true 2>/dev/null; 
 if ! is_in_namespace && may_unshare; then
     DLOCK_TEST_UNSHARED=$$ exec unshare --net --mount sh "$0" "$dlock"
 fi
-. tests/harness/shell/checks.sh
+. tests/harness/shell/story.sh
 
 name=locks.dlock.test
 port=6379
 first_address=192.0.2.1
 second_address=192.0.2.2
 third_address=192.0.2.3
-
-summarize() {
-    echo "$passed passed, $failed failed"
-    [ "$failed" -eq 0 ]
-}
-
-end_here() {
-    summarize
-    exit
-}
-
-# require WHAT COMMAND...: a check without which the later checks would only wait in vain.
-require() {
-    failed_before=$failed
-    check "$@"
-    [ "$failed" -eq "$failed_before" ] || end_here
-}
 
 # ------------------------------------------------------------------------------------ the network
 

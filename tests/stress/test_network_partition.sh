@@ -11,29 +11,13 @@ set -u
 
 dlock=${1:?usage: sh tests/stress/test_network_partition.sh PATH-OF-DLOCK}
 PATH=$PATH:/usr/sbin
-. tests/harness/shell/checks.sh
+. tests/harness/shell/story.sh
 
 near_address=192.0.2.1
 far_address=192.0.2.2
 sentinels=$near_address:7003,$far_address:7004,$far_address:7005
 plain="redis+sentinel://$sentinels/main?command_timeout_ms=5000"
 confirmed="$plain&replicas=1&replicas_timeout_ms=3000"
-
-summarize() {
-    echo "$passed passed, $failed failed"
-    [ "$failed" -eq 0 ]
-}
-
-end_here() {
-    summarize
-    exit
-}
-
-# require WHAT COMMAND...: a check without which the later checks would only wait in vain.
-require() {
-    check "$@"
-    [ "$failed" -eq 0 ] || end_here
-}
 
 # ------------------------------------------------------------------------------------ the network
 
