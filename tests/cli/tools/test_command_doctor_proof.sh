@@ -120,7 +120,20 @@ until_true 60 replies "$url" link_status:up info replication
 doctor "$node"
 check "a cluster's backup that is never promoted may evict" \
     eval 'says "$all_yes" && is "$status" 1'
-halt "$url" KILL
+backup=$url
+
+serve "$sound
+cluster-enabled yes" && member=$url
+member_id=$(ask "$member" cluster myid) node_id=$(ask "$node" cluster myid)
+ask "$member" cluster meet 127.0.0.1 "${node##*:}" >/dev/null
+until_true 60 replies "$member" ^OK cluster replicate "$node_id"
+until_true 60 replies "$node" "^$member_id .*slave $node_id" cluster nodes
+halt "$member" KILL
+until_true 60 replies "$node" connected_slaves:1 info replication
+doctor "$node"
+check 'that backup does not hide a member that is down' finds warning 'replicas .*1 of 1 not'
+ask "$node" cluster forget "$member_id" >/dev/null
+halt "$backup" KILL
 
 # The node listens only on 127.0.0.1.
 ask "$node" config set cluster-announce-ip 127.0.0.2 >/dev/null
