@@ -137,7 +137,7 @@ static void move_delay(struct world *world, const struct socket *scout)
 void scout_ends(struct world *world, const struct socket *socket)
 {
     world->counts->harm.scouts++;
-    if (!socket->route.says_stay) {
+    if (socket->heard > 0 && !socket->route.says_stay) {
         move_delay(world, socket);
     }
     if (!socket->route.says_stay && !has_met_a_fault(world, socket)) {

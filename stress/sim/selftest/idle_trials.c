@@ -346,6 +346,7 @@ static bool moves_after_a_slow_lookup(struct world *world, bool excuse)
     world->strict_at = NEVER;
     struct socket *scout = &world->sockets[net_connect(client, 0, false)];
     scout->route.role = ROLE_SCOUT;
+    scout->heard = 1;
     client->knowledge.slow_lookup_at = world->now - (excuse ? 900 : 1000) * MS;
     net_close(world, scout);
 
