@@ -162,7 +162,7 @@ static bool check_host(struct contest *contest, const dlocki_tool_host *host, in
 
     if (next != NULL && is_alone) {
         say_unchecked(contest->report, WORKS_EXCLUSION, "lock",
-                      "further addresses of the URL's name, because the others took too long");
+                      "further addresses of the URL's name, because the first ones were too slow");
     }
     freeaddrinfo(list);
     return is_alone;
