@@ -292,6 +292,14 @@ least_percent=$(as_one_line cli/share/dlock.1 | grep -oE 'outage of [a-z ]*[0-9]
 check 'by the man page, a lease of three times the outage is enough' \
     [ $((3 * least_percent)) -ge 100 ]
 
+# --- the rights of operations.md and of doctor
+
+# doctor sends EVAL, SELECT and CLIENT SETNAME itself, so its table does not have them.
+same_set 'doctor asks for each right of the smallest user and of several holders' \
+    "$(sed -n '/^    ACL SETUSER locker /,/^$/p' docs/operations.md | grep -oE '[+][a-z|]+' |
+        grep -vxE '[+](eval|select|client[|]setname)')" \
+    "$(sed -n 's/^ *{"\(+[a-z|]*\)", .*ALWAYS},$/\1/p' cli/doctor/doctor_rights.c)"
+
 # --- the man page and the code
 
 same_set 'the man page has the exit statuses of the code' \

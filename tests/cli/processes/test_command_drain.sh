@@ -197,6 +197,25 @@ for way in 'TERM guard' 'INT dlock'; do
     check "under nohup, no success if a late ${way% *} ends the worker" not is_done
 done
 
+# The worker sets the clock back, so the guard's short wait for it would last ten minutes.
+cat >"$work/stays" <<'END'
+(
+    while kill -0 $$ 2>/dev/null; do sleep 0.02; done
+    sleep 0.1 && truncate -s -600 "$work/offset" && "$1" break "$2" >/dev/null 2>&1
+    exec sleep 600
+) &
+echo ready >&2
+until [ -s "$work/may-end" ]; do sleep 0.05; done
+END
+key=lost-late
+rm "$work/may-end"
+passes 600
+start nohup "$later" --drain --once job $key sh "$work/stays" "$dlock" $key
+until_true 20 says ready
+kill -s HUP "$running" && sleep 0.3 && echo "$running" >"$work/may-end"
+check 'a lost lock ends the wait for a worker' until_true 20 has_ended
+ends
+
 # -------------------------------------------------------------------------------------- --reenter
 
 key=outer
