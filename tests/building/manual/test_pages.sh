@@ -130,7 +130,7 @@ states() {
 states README.md 'cost without contention' "$(measured 'acquire + release' | cell 'dlock|' 2) us"
 states README.md 'baseline' "$(measured 'acquire + release' | cell baseline 2) us"
 states README.md "server's time for one caller" \
-    "$(measured condition | cell 'one caller' 5 | range) times"
+    "$(table docs/contributing/benchmarks.md condition | cell 'one caller' 5 | range) times"
 
 names() { cut -d '|' -f 1; }
 fastest_rivals() { measured library | grep -v '^dlock' | sort -t '|' -k 2rn; }
