@@ -339,5 +339,13 @@ doctor "$watched"
 check 'Sentinel without replicas: a warning, and the status stays' \
     eval 'finds warning "replicas  *none," && keeps_status_0'
 
+for _ in 1 2; do
+    serve "$sound
+replicaof 127.0.0.1 ${master##*:}"
+done
+until_true 60 replies "$master" 'slave1:.*state=online' info replication
+doctor "$watched?replicas=1&replicas_timeout_ms=30000"
+check 'replicas=1 of two: the partition is named' finds warning 'replicas .*partition'
+
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
