@@ -171,6 +171,22 @@ def test_a_forked_child_shares_its_own_connections(server):
     """, first="import warnings; warnings.simplefilter('ignore', DeprecationWarning)") == ""
 
 
+def test_a_fork_closes_the_connections_that_only_an_unused_copy_keeps(server):
+    assert server.run("""
+        import pickle
+
+        pickled = pickle.dumps(locks.lock("key"))
+        earlier, unused = pickle.loads(pickled), pickle.loads(pickled)
+        assert not earlier.locked()
+        del earlier
+        let_threads_rest()
+        if os.fork() == 0:
+            names = (f"/proc/self/fd/{number}" for number in range(3, 64))
+            os._exit(any("socket:" in os.path.realpath(name) for name in names))
+        assert os.wait()[1] == 0
+    """, first="import warnings; warnings.simplefilter('ignore', DeprecationWarning)") == ""
+
+
 def test_a_fork_without_hooks_closes_the_shared_connections_of_the_parent(locks, monkeypatch):
     earlier, unused = used(unpickled(locks.lock("key"))), unpickled(locks.lock("key"))
     parents = earlier._locks._factory()

@@ -1,4 +1,5 @@
 """Passwords, TLS, and servers without scripts."""
+import os
 import pickle
 import socket
 import subprocess
@@ -65,8 +66,9 @@ def test_no_text_has_the_password(server, tmp_path):
         assert "s3cret" not in repr(shown)
 
 
-def test_tls_trusts_the_authorities_of_the_system(server, tmp_path, monkeypatch):
-    key, certificate = str(tmp_path / "key"), str(tmp_path / "certificate")
+def serve_tls(server, folder):
+    """Returns the URL. The folder gets the files `key` and `certificate`."""
+    key, certificate = str(folder / "key"), str(folder / "certificate")
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=test",
                     "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate],
                    check=True, capture_output=True, env=WITHOUT_ASAN)
@@ -75,7 +77,11 @@ def test_tls_trusts_the_authorities_of_the_system(server, tmp_path, monkeypatch)
     assert server("config", "set", "tls-key-file", key, "tls-cert-file", certificate,
                   "tls-auth-clients", "no", "tls-port", str(port)) == "OK"
 
-    url = f"rediss://127.0.0.1:{port}?connect_timeout_ms=20000&command_timeout_ms=20000"
+    return f"rediss://127.0.0.1:{port}?connect_timeout_ms=20000&command_timeout_ms=20000"
+
+
+def test_tls_trusts_the_authorities_of_the_system(server, tmp_path, monkeypatch):
+    url, certificate = serve_tls(server, tmp_path), str(tmp_path / "certificate")
     with dlock.Locks(url) as locks:
         pytest.raises(dlock.Error, locks.acquire, "key").match("certificate")
 
@@ -92,6 +98,43 @@ def test_tls_trusts_the_authorities_of_the_system(server, tmp_path, monkeypatch)
     monkeypatch.setenv("SSL_CERT_FILE", certificate)  # where OpenSSL finds the system's
     with dlock.Locks(url) as locks:
         locks.acquire("key").release()
+
+
+def test_a_copied_mutex_reads_its_tls_files_at_once(server, tmp_path, monkeypatch):
+    folders, copies = [tmp_path / "old", tmp_path / "new"], []
+    for folder in folders:
+        folder.mkdir()
+        url = serve_tls(server, folder) + "&tls_ca_file=certificate"
+
+    for folder in folders:
+        monkeypatch.chdir(folder)
+        copies.append(pickle.loads(pickle.dumps(dlock.Locks(url).lock("key"))))
+        (folder / "certificate").unlink()
+
+    monkeypatch.undo()
+    pytest.raises(dlock.Error, copies[0].acquire).match("certificate")
+    with copies[1]:
+        assert copies[1].held
+
+
+def test_a_copied_mutex_needs_its_tls_pipe_only_once(server, tmp_path):
+    url = serve_tls(server, tmp_path)
+    certificate = (tmp_path / "certificate").read_bytes()
+
+    def fill_pipe():
+        reader, writer = os.pipe()
+        os.write(writer, certificate)
+        os.close(writer)
+        os.dup2(reader, pipe.fileno())
+        os.close(reader)
+
+    with open(os.devnull) as pipe:
+        fill_pipe()
+        pickled = pickle.dumps(dlock.Locks(f"{url}&tls_ca_file=/dev/fd/{pipe.fileno()}").lock("k"))
+        fill_pipe()
+        mutex = pickle.loads(pickled)
+    with mutex:
+        assert mutex.held
 
 
 def test_errors_advise_what_python_can_do(server):
