@@ -103,15 +103,22 @@ static int watch(pid_t child, const dlock_lock *lock)
 }
 
 /* Leaves the lock held until that time. While the server is down, it retries until the lock is
- * lost. */
+ * lost, or INT or TERM arrives. */
 static bool keep_until(dlock_lock *lock, int64_t until)
 {
+    const struct timespec second = {1, 0};
+    sigset_t none;
+    sigemptyset(&none);
+
     int64_t rest_ms = until - now_ms();
     while (rest_ms > 0 && !dlock_release_after(lock, rest_ms)) {
         if (dlock_why(lock)->code != DLOCK_UNREACHABLE) {
             return false;
         }
-        sleep(1);
+        pselect(0, NULL, NULL, NULL, &second, &none);
+        if (asked_to_end) {
+            return false;
+        }
         rest_ms = until - now_ms();
     }
     return true;

@@ -229,6 +229,7 @@ check 'leader, a key that is no lock: status 1' is "$status" 1
 redis flushall >/dev/null
 ran=$work/ran
 runs() { [ "$(wc -l <"$ran")" = "$1" ]; }
+is_blocked() { [ "$(info clients blocked_clients)" = 1 ]; }
 # shellcheck disable=SC2016 # the command's shell shall expand it
 note='echo "$DLOCK_FENCE" >>"$0"'
 for late in 0 0 0 0.2 0.2; do
@@ -270,6 +271,11 @@ finish
 check 'job, the lock is lost: status 75' is "$status" 75
 check 'job, the lock is lost: says so' says 'job: The lock was no longer held'
 check 'job, the lock is lost: the command ends, and what it started' until_true 20 no_process
+start "$build/job" "$url" backup 600 redis-cli -s "$socket" client pause 600000 write
+check 'job, a server that stalls: the release waits' until_true 20 is_blocked
+end TERM
+check 'job, a server that stalls: TERM ends the retries' says 'did not reply'
+redis client unpause >/dev/null
 run 20 "$build/job" "unix://$missing_socket" backup 3 true
 check 'job, no server: status 69' is "$status" 69
 for arguments in '' "$url backup 3" "$url backup 0 true" 'what://is/this backup 3 true'; do
