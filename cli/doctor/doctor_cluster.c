@@ -64,7 +64,8 @@ static bool find_key(const struct report *report, const struct node *node,
     return false;
 }
 
-/* Only a master's own list shows which of its slots are moving. */
+/* Only a master's own list shows which of its slots are moving. The address in that list may not
+ * be the one that works. */
 static void check_master_slots(struct report *report, struct node *node)
 {
     char key[DLOCK_KEY_MAX + 1];
@@ -72,7 +73,8 @@ static void check_master_slots(struct report *report, struct node *node)
     struct node own;
     for (const char *text = nodes; next_node(&text, &own);) {
         if (own.is_myself) {
-            *node = own;
+            node->moving = own.moving;
+            memcpy(node->serves, own.serves, sizeof node->serves);
         }
     }
     free(nodes);

@@ -112,6 +112,13 @@ check 'a proxy before a cluster: its waiters poll' says 'fence: yes, queue: no,'
 check 'a proxy before a cluster: a command that it lacks is no missing right' not says +asking
 
 serve "$sound
+cluster-enabled yes" && lone=$url
+ask "$lone" cluster addslotsrange 0 16383 >/dev/null
+until_true 60 replies "$lone" cluster_state:ok cluster info
+doctor "redis+cluster://${lone#redis://}"
+check 'a master lists no address for itself: all works' says "$all_yes"
+
+serve "$sound
 replicaof 127.0.0.1 ${node##*:}
 replica-priority 0
 maxmemory 1gb
