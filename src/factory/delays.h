@@ -3,7 +3,8 @@
  * node's list, so nothing hurries it, and it does not count towards DLOCK_DEBT_MAX.
  *
  * A program may give a successor the delay to adopt the lock. So the script leaves a lock that
- * another factory has adopted since, and an adoption by this factory withdraws the release. */
+ * another factory has adopted since. An adoption by this factory withdraws the release, or fails if
+ * that is a debt already. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -69,8 +70,22 @@ static bool dlocki_is_delayed_for(const dlocki_debt *debt, const dlocki_record *
     return debt->delayed_at != NULL && strcmp(debt->owner, lock->_owner) == 0;
 }
 
-/* Call before a call of the handle that should find the lock. A release that was sent comes ahead
- * of that call. It only loses its owner, so that it is not repeated. */
+static bool dlocki_delayed_is_due(const dlock_factory *factory, const dlocki_record *lock)
+{
+    DLOCKI_EACH_NODE (node, factory) {
+        DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
+            if (dlocki_is_delayed_for(debt, lock)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Call before a call of the handle that should find the lock. A release that is under way comes
+ * ahead of that call. It only loses its owner, so that it is not repeated. One that was sent on an
+ * earlier connection can still arrive later, so a debt is withdrawn only for a call that gives no
+ * validity. */
 static void dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record *lock)
 {
     DLOCKI_EACH_DEBT (debt, factory->delayed.first) {
@@ -91,8 +106,13 @@ static void dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record 
 }
 
 /* Call before the handle adopts its owner. The former handle may not have made its debt yet. */
-static void dlocki_adoption_note(dlock_factory *factory, const dlocki_record *adopter)
+static void dlocki_adoption_note(dlock_factory *factory, dlocki_record *adopter)
 {
+    if (dlocki_delayed_is_due(factory, adopter)) {
+        adopter->_is_given_up = true;
+        return;
+    }
+
     const dlocki_list *chain = dlocki_owner_chain(&factory->handles, adopter->_owner);
     DLOCKI_EACH_LOCK (lock, _in_owners, chain->first) {
         lock->_was_adopted = lock->_was_adopted || strcmp(lock->_owner, adopter->_owner) == 0;

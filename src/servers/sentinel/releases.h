@@ -45,7 +45,10 @@ static void dlocki_sentinels_answered(dlocki_node *node, const dlocki_flight *fl
     bool retires = flight->kind == DLOCKI_COMMAND_STEP_OUT &&
                    verdict->flags == DLOCKI_LUA_TICKET_REMOVED &&
                    !dlocki_is_redirected(&node->link);
-    if (is_final && (flight->kind == DLOCKI_COMMAND_RELEASE || retires)) {
+    /* A failed delayed release must spare an adopter, and a repetition would not. */
+    bool releases =
+        flight->kind == DLOCKI_COMMAND_RELEASE && (debt == NULL || debt->delayed_at == NULL);
+    if (is_final && (releases || retires)) {
         sentinels->released[sentinels->release_count++ % DLOCKI_RELEASED_MAX] =
             dlocki_owner_number(debt != NULL ? debt->owner : flight->lock->_owner);
     } else if (verdict->kind == DLOCKI_VERDICT_HELD && sentinels->moved_at != 0 &&

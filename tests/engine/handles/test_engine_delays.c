@@ -412,17 +412,71 @@ TEST(a_handle_that_the_program_has_kept_still_waits_for_its_release)
     }
 }
 
-/* The debt may be paid at any time, so the lock must not become valid again. */
+/* The delay ends while the servers reject the release that is owed. They accept it from now on. */
+static void let_release_fall_due(dlock_lock *lock, dlock_options options)
+{
+    owe_release(lock, options);
+    int command = world_switches(server_number(0))->no_scripts ? REQUEST_DELETE_IF : RELEASE;
+    world_answer(&the_world, command, SAYS_LATER)->times = 1000;
+    run(BRIEF + SETTLE);
+
+    the_world.fault_count = 0;
+    assert_true(stats_of(the_crowd.factories[0]).debts > 0);
+}
+
+/* The debt may arrive at any time, so the lock must not become valid again. */
 TEST(a_lock_whose_release_is_due_cannot_be_extended)
 {
-    for (int leaves = 0; leaves < 2; leaves++) {
-        dlock_lock lock = DLOCK_INIT;
-        owe_release(&lock, setup_begin(ONE_SERVER));
-        world_answer(&the_world, RELEASE, SAYS_LATER)->times = 1000;
-        run(BRIEF + SETTLE);
+    dlock_lock lock = DLOCK_INIT;
+    let_release_fall_due(&lock, setup_begin(ONE_SERVER));
+    assert_no(dlock_extend(&lock, 0), &lock, DLOCK_LOST);
+    factory_close();
+}
 
-        assert_no(leaves ? dlock_release_after(&lock, LEASE) : dlock_extend(&lock, 0), &lock,
-                  DLOCK_LOST);
+TEST(a_lock_whose_release_is_due_cannot_be_adopted_by_its_factory)
+{
+    dlock_lock first = DLOCK_INIT;
+    let_release_fall_due(&first, setup_begin(ONE_SERVER));
+
+    dlock_lock second = DLOCK_INIT;
+    assert_no(dlock_adopt(the_crowd.factories[0], &second, "k", dlock_owner(&first), NULL), &second,
+              DLOCK_LOST);
+    assert_no(dlock_release(&second), &second, DLOCK_ARGUMENT);
+
+    run(2 * PAUSE);
+    assert_int_equal(keepers(0), 0);
+    factory_close();
+}
+
+TEST(a_delayed_release_can_be_repeated_after_its_delay)
+{
+    for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {
+        dlock_lock lock = DLOCK_INIT;
+        let_release_fall_due(&lock, setup_begin(setup));
+        assert_yes(dlock_release_after(&lock, BRIEF), &lock);
+
+        run(BRIEF / 2);
+        assert_int_equal(keepers(0), setup == QUORUM ? 3 : 1);
+        assert_int_equal(keepers(BRIEF), 0);
+        factory_close();
+    }
+}
+
+static void fails_to_extend(dlock_lock *lock)
+{
+    assert_no(dlock_extend(lock, 0), lock, DLOCK_LOST);
+}
+
+TEST(a_repeated_delayed_release_that_fails_is_owed_after_its_own_delay)
+{
+    static void (*const ends[])(dlock_lock *) = {dlock_abandon, stays, fails_to_extend};
+    for (size_t i = 0; i < SETUPS * COUNT(ends); i++) {
+        dlock_lock lock = DLOCK_INIT;
+        let_release_fall_due(&lock, setup_begin(i % SETUPS));
+        int64_t ends_at = release_is_rejected(&lock, BRIEF);
+
+        ends[i / SETUPS](&lock);
+        assert_ends_at(ends_at);
         factory_close();
     }
 }

@@ -52,6 +52,30 @@ TEST(a_refusal_after_a_failover_leaves_the_rightful_holder_alone)
     scene_end();
 }
 
+TEST(a_failed_delayed_release_is_not_repeated_against_an_adopter)
+{
+    static const dlock_options once = {.expiry_ms = LEASE};
+    struct call *holder = hold_and_fail_over(&once, SETTLE);
+    char owner[DLOCKI_OWNER_LENGTH + 1];
+    memcpy(owner, dlock_owner(&holder->lock), sizeof owner);
+
+    world_answer(&the_world, EXTEND, SAYS_LATER)->times = 100;
+    assert_no(dlock_release_after(&holder->lock, LEASE / 2), &holder->lock, DLOCK_UNREACHABLE);
+    the_world.fault_count = 0;
+    dlock_abandon(&holder->lock);
+
+    dlock_lock adopter = DLOCK_INIT;
+    crowd_join(&the_crowd, &fake_kernel, NULL);
+    assert_yes(dlock_adopt(the_crowd.factories[1], &adopter, "k", owner, &once), &adopter);
+    run(LEASE / 2);
+
+    struct call *second = start(&once);
+    run(1000);
+    assert_no(second->answer, &second->lock, DLOCK_BUSY);
+    assert_yes(dlock_release(&adopter), &adopter);
+    scene_end();
+}
+
 /* The replica has the script, so nothing but INFO shows what it is. */
 static void make_replica(struct fake_address *address)
 {
