@@ -147,6 +147,19 @@ def test_other_settings_get_other_connections(server, tmp_path):
         assert pytest.raises(dlock.Error, mutex.acquire).type is dlock.Error
 
 
+class Secret(str):
+    def __repr__(self):
+        return "***"
+
+
+@pytest.mark.parametrize("duplicate", [unpickled, copy.deepcopy])
+def test_a_url_that_hides_its_text_still_selects_the_server(server, own_server, duplicate):
+    one, two = (duplicate(dlock.Locks(Secret(each.url)).lock("key", wait=0))
+                for each in (server, own_server))
+    with used(one), two:
+        assert not server.is_free() and not own_server.is_free()
+
+
 def test_an_insecure_copy_shares_nothing_with_a_secure_one():
     copies = [unpickled(dlock.Locks("rediss://127.0.0.1:1", tls_insecure=insecure).lock("key"))
               for insecure in (True, False)]

@@ -180,6 +180,7 @@ def shown_by_a_reporter(error):
     ("redis://127.0.0.1:1?db=x", {"password_file": "token"}),
     ("redis://:s3cret@127.0.0.1:1", {"password_file": "missing"}),
     ("redis://127.0.0.1:1", {"password_file": "s3cret"}),
+    ("redis://127.0.0.1:1", {"password_file": bytearray(b"s3cret")}),
     ("redis://:s3cret@127.0.0.1:1", {"password_file": 7}),
     ("redis://:s3cret@127.0.0.1:1", {"no_scripts": "yes"}),
     ("redis://:s3cret@127.0.0.1:1\0", {}),
