@@ -84,7 +84,8 @@ check 'a failover that hangs is aborted' eval 'stops_with "no failover" && has_s
 check 'the old server then grants locks' grants "$old"
 kill -s CONT "$frozen"
 
-pair 'masterauth secret'
+pair 'masterauth secret
+user locker on >revoked'
 documented_user +info | ask "$old" >/dev/null
 ask "$new" config set requirepass secret >/dev/null
 ask "$old" config set requirepass secret >/dev/null
@@ -94,6 +95,8 @@ REDISCLI_AUTH=secret ask "$old" config set masterauth secret >/dev/null
 move default:secret@
 check 'with masterauth, the move works' eval 'is "$status" 0 && says moved'
 check 'the ACL user has moved too' grants "redis://locker:password@${new#redis://}"
+check 'that user has no password that the old server had revoked' \
+    replies "$new" WRONGPASS auth locker revoked
 REDISCLI_AUTH=secret until_true 60 replies "$new" state=online info
 REDISCLI_AUTH=secret ask "$new" failover >/dev/null
 check 'FAILOVER on the new server undoes it' grants "redis://:secret@${old#redis://}"
