@@ -115,6 +115,22 @@ static bool is_stranger(struct server *server, const struct node *node)
     return other;
 }
 
+bool is_in_same_cluster(struct report *report, struct server *other)
+{
+    char *ours = read_nodes(&report->server);
+    char *theirs = read_nodes(other);
+    bool is_member = false;
+
+    struct node node;
+    for (const char *text = theirs; next_node(&text, &node);) {
+        is_member = is_member || (node.is_myself && strstr(ours, node.id) != NULL);
+    }
+
+    free(ours);
+    free(theirs);
+    return is_member;
+}
+
 /* CLUSTER NODES lists an address and perhaps a name, but locks go where the map says. The caller
  * closes the factory, which may be NULL. */
 static dlock_factory *read_map(const struct report *report)

@@ -105,6 +105,14 @@ static enum outcome challenge_at(struct contest *contest, const dlocki_tool_host
     struct server other = {.factory = login_open(report->url, config, &contest->why)};
     enum outcome outcome =
         is_own_replica(report, &other) ? RIVAL_BUSY : challenge(contest, other.factory);
+
+    /* A node can redirect the rival to a master whose certificate has another name. */
+    bool may_be_redirected = outcome == RIVAL_FAILED && report->in_cluster &&
+                             other.factory != NULL && contest->why.code == DLOCK_REFUSED;
+    if (may_be_redirected && is_in_same_cluster(report, &other)) {
+        outcome = RIVAL_BUSY;
+    }
+
     dlock_close(other.factory);
     return outcome;
 }

@@ -294,6 +294,26 @@ done
 named 127.0.0.8 127.0.0.9 redis+cluster
 check 'two clusters: a problem' eval 'finds problem "lock .*granted" && says "exclusion: no,"'
 
+# The name leads to a node without slots, and the master's certificate does not have that name.
+openssl req -x509 -key "$work/key" -out "$work/far-cert" -days 2 -subj /CN=far \
+    -addext subjectAltName=IP:127.0.0.12 2>"$out"
+cat "$work/cert" "$work/far-cert" >"$work/trusted"
+# secure_node NAME ADDRESSES CERTIFICATE
+secure_node() {
+    at "$1" "$2" --port 0 --tls-port "$port" --tls-cert-file "$work/$3" --tls-key-file "$work/key" \
+        --tls-ca-cert-file "$work/trusted" --tls-auth-clients no --tls-cluster yes \
+        --cluster-enabled yes --cluster-config-file "nodes-$1" --cluster-announce-ip "${2%% *}"
+}
+secure_node seed '127.0.0.10 127.0.0.11' cert
+secure_node far 127.0.0.12 far-cert
+redis-cli -s "$work/far.sock" cluster addslotsrange 0 16383 >/dev/null
+redis-cli -s "$work/seed.sock" cluster meet 127.0.0.12 "$port" >/dev/null
+for each in seed far; do
+    until_true 60 eval 'redis-cli -s "$work/$each.sock" cluster info | grep -q state:ok'
+done
+named 127.0.0.10 127.0.0.11 rediss+cluster "&tls_ca_file=$work/trusted"
+check 'TLS: an address of a cluster redirects to another certificate' says "$all_yes"
+
 # --- Sentinel
 
 serve "sentinel monitor m 127.0.0.1 ${master##*:} 1
