@@ -62,6 +62,7 @@ static void dlocki_debt_mark(dlocki_debts *debts, dlocki_debt *debt, bool sent)
     debts->sent += (int)sent - (int)debt->sent;
     debts->calm_until = 0;
     debt->sent = sent;
+    debt->was_sent = debt->was_sent || sent;
 }
 
 static void dlocki_debt_remove(dlocki_debts *debts, dlocki_debt *debt)

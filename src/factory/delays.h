@@ -3,8 +3,8 @@
  * node's list, so nothing hurries it, and it does not count towards DLOCK_DEBT_MAX.
  *
  * A program may give a successor the delay to adopt the lock. So the script leaves a lock that
- * another factory has adopted since. An adoption by this factory withdraws the release, or fails if
- * that is a debt already. */
+ * another factory has adopted since. Any call of this factory for that lock withdraws the release,
+ * unless it has been sent. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -48,6 +48,8 @@ static void dlocki_owe_at(const dlocki_record *lock, int64_t at)
 
     debt->delayed_at = node;
     debt->due_at = at;
+    const dlocki_record *whole = lock->_whole != NULL ? lock->_whole : lock;
+    memcpy(debt->delayed_for, whole->_owner, sizeof debt->delayed_for);
     if (dlocki_is_adopted(lock)) {
         memcpy(debt->adopter, node->factory->id, sizeof debt->adopter);
     }
@@ -65,16 +67,18 @@ static void dlocki_delayed_collect(dlock_factory *factory)
     }
 }
 
+/* A quorum's part can have another owner than the program's handle. */
 static bool dlocki_is_delayed_for(const dlocki_debt *debt, const dlocki_record *lock)
 {
-    return debt->delayed_at != NULL && strcmp(debt->owner, lock->_owner) == 0;
+    return debt->delayed_at != NULL && strcmp(debt->delayed_for, lock->_owner) == 0;
 }
 
-static bool dlocki_delayed_is_due(const dlock_factory *factory, const dlocki_record *lock)
+/* Then it can arrive at any time, even after a call on a newer connection. */
+static bool dlocki_delayed_was_sent(const dlock_factory *factory, const dlocki_record *lock)
 {
     DLOCKI_EACH_NODE (node, factory) {
         DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
-            if (dlocki_is_delayed_for(debt, lock)) {
+            if (debt->was_sent && dlocki_is_delayed_for(debt, lock)) {
                 return true;
             }
         }
@@ -82,12 +86,13 @@ static bool dlocki_delayed_is_due(const dlock_factory *factory, const dlocki_rec
     return false;
 }
 
-/* Call before a call of the handle that should find the lock. A release that is under way comes
- * ahead of that call. It only loses its owner, so that it is not repeated. One that was sent on an
- * earlier connection can still arrive later, so a debt is withdrawn only for a call that gives no
- * validity. */
-static void dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record *lock)
+/* Call before a call that should find the lock. False: it is too late, so the release stays. */
+static bool dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record *lock)
 {
+    if (dlocki_delayed_was_sent(factory, lock)) {
+        return false;
+    }
+
     DLOCKI_EACH_DEBT (debt, factory->delayed.first) {
         if (dlocki_is_delayed_for(debt, lock)) {
             dlocki_debt_append(debt->delayed_at, debt);
@@ -96,26 +101,19 @@ static void dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record 
 
     DLOCKI_EACH_NODE (node, factory) {
         DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
-            if (dlocki_is_delayed_for(debt, lock) && debt->sent) {
-                debt->owner[0] = 0;
-            } else if (dlocki_is_delayed_for(debt, lock)) {
+            if (dlocki_is_delayed_for(debt, lock)) {
                 dlocki_debt_remove(&node->debts, debt);
             }
         }
     }
+    return true;
 }
 
 /* Call before the handle adopts its owner. The former handle may not have made its debt yet. */
-static void dlocki_adoption_note(dlock_factory *factory, dlocki_record *adopter)
+static void dlocki_adoption_note(dlock_factory *factory, const dlocki_record *adopter)
 {
-    if (dlocki_delayed_is_due(factory, adopter)) {
-        adopter->_is_given_up = true;
-        return;
-    }
-
     const dlocki_list *chain = dlocki_owner_chain(&factory->handles, adopter->_owner);
     DLOCKI_EACH_LOCK (lock, _in_owners, chain->first) {
         lock->_was_adopted = lock->_was_adopted || strcmp(lock->_owner, adopter->_owner) == 0;
     }
-    dlocki_delayed_withdraw(factory, adopter);
 }

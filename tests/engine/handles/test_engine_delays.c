@@ -412,8 +412,31 @@ TEST(a_handle_that_the_program_has_kept_still_waits_for_its_release)
     }
 }
 
-/* The delay ends while the servers reject the release that is owed. They accept it from now on. */
-static void let_release_fall_due(dlock_lock *lock, dlock_options options)
+static void set_outage(bool is_down)
+{
+    for (int i = 0; i < server_count(); i++) {
+        struct fake_address *address =
+            the_world.server_count > 0 ? server_at(i) : &the_world.addresses[0];
+        address->now_errno = is_down ? ECONNREFUSED : 0;
+    }
+    if (is_down) {
+        world_cut(&the_world, ANY_SIDE, NULL);
+    }
+}
+
+/* The delay ends while no server can be reached. They are back from now on. */
+static void let_release_fall_due(void)
+{
+    set_outage(true);
+    run(BRIEF + SETTLE);
+
+    set_outage(false);
+    world_sleep(&the_world, 2 * DLOCKI_PAUSE_MAX_MS);
+    assert_true(stats_of(the_crowd.factories[0]).debts > 0);
+}
+
+/* The delay ends, and the servers reject the release. They accept it from now on. */
+static void let_release_be_sent(dlock_lock *lock, dlock_options options)
 {
     owe_release(lock, options);
     int command = world_switches(server_number(0))->no_scripts ? REQUEST_DELETE_IF : RELEASE;
@@ -424,61 +447,104 @@ static void let_release_fall_due(dlock_lock *lock, dlock_options options)
     assert_true(stats_of(the_crowd.factories[0]).debts > 0);
 }
 
-/* The debt may arrive at any time, so the lock must not become valid again. */
-TEST(a_lock_whose_release_is_due_cannot_be_extended)
+static void is_adopted(dlock_lock *lock)
 {
-    dlock_lock lock = DLOCK_INIT;
-    let_release_fall_due(&lock, setup_begin(ONE_SERVER));
-    assert_no(dlock_extend(&lock, 0), &lock, DLOCK_LOST);
-    factory_close();
+    dlock_lock adopter = DLOCK_INIT;
+    assert_yes(dlock_adopt(the_crowd.factories[0], &adopter, "k", dlock_owner(lock), NULL),
+               &adopter);
 }
 
-TEST(a_lock_whose_release_is_due_cannot_be_adopted_by_its_factory)
+TEST(a_release_that_is_due_is_withdrawn_unless_it_has_been_sent)
 {
-    dlock_lock first = DLOCK_INIT;
-    let_release_fall_due(&first, setup_begin(ONE_SERVER));
-
-    dlock_lock second = DLOCK_INIT;
-    assert_no(dlock_adopt(the_crowd.factories[0], &second, "k", dlock_owner(&first), NULL), &second,
-              DLOCK_LOST);
-    assert_no(dlock_release(&second), &second, DLOCK_ARGUMENT);
-
-    run(2 * PAUSE);
-    assert_int_equal(keepers(0), 0);
-    factory_close();
-}
-
-TEST(a_delayed_release_can_be_repeated_after_its_delay)
-{
-    for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {
+    static void (*const calls[])(dlock_lock *) = {extends, delays_longer, is_adopted};
+    for (size_t i = 0; i <= 2 * SETUPS; i++) {
         dlock_lock lock = DLOCK_INIT;
-        let_release_fall_due(&lock, setup_begin(setup));
-        assert_yes(dlock_release_after(&lock, BRIEF), &lock);
+        owe_release(&lock, setup_begin(i % SETUPS));
+        let_release_fall_due();
+        calls[i / SETUPS](&lock);
 
         run(BRIEF / 2);
-        assert_int_equal(keepers(0), setup == QUORUM ? 3 : 1);
-        assert_int_equal(keepers(BRIEF), 0);
+        assert_int_equal(keepers(0), i % SETUPS == QUORUM ? 3 : 1);
         factory_close();
     }
 }
 
-static void fails_to_extend(dlock_lock *lock)
+TEST(a_release_is_also_withdrawn_for_a_part_that_has_its_own_owner)
 {
-    assert_no(dlock_extend(lock, 0), lock, DLOCK_LOST);
+    dlock_options options = setup_begin(QUORUM);
+    options.expiry_ms = LONG_LEASE;
+    dlock_lock lock = DLOCK_INIT;
+    assert_yes(dlock_acquire(the_crowd.factories[0], &lock, "k", &options), &lock);
+    run(SETTLE);
+
+    strike("d..");
+    for (int i = 0; i < 3; i++) {
+        extends(&lock);
+        run(SETTLE);
+    }
+    assert_string_equal(stored("k"), "000");
+    assert_string_not_equal(world_holder(on(0), "k"), dlock_owner(&lock));
+
+    release_is_rejected(&lock, BRIEF);
+    let_release_fall_due();
+    delays_longer(&lock);
+    run(BRIEF);
+    assert_int_equal(keepers(LEASE), 3);
+    factory_close();
 }
 
 TEST(a_repeated_delayed_release_that_fails_is_owed_after_its_own_delay)
 {
-    static void (*const ends[])(dlock_lock *) = {dlock_abandon, stays, fails_to_extend};
-    for (size_t i = 0; i < SETUPS * COUNT(ends); i++) {
+    for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {
         dlock_lock lock = DLOCK_INIT;
-        let_release_fall_due(&lock, setup_begin(i % SETUPS));
-        int64_t ends_at = release_is_rejected(&lock, BRIEF);
+        owe_release(&lock, setup_begin(setup));
+        let_release_fall_due();
 
-        ends[i / SETUPS](&lock);
-        assert_ends_at(ends_at);
+        assert_ends_at(release_is_rejected(&lock, BRIEF));
         factory_close();
     }
+}
+
+/* The debt may arrive at any time, so the lock must not become valid again. */
+TEST(a_lock_whose_release_was_sent_is_lost_but_still_released)
+{
+    for (size_t i = 0; i < 4 * SETUPS; i++) {
+        dlock_lock lock = DLOCK_INIT;
+        let_release_be_sent(&lock, setup_begin(i % SETUPS));
+        set_outage(true);
+        run(SETTLE);
+
+        bool leaves = i / SETUPS % 2 != 0;
+        assert_no(leaves ? dlock_release_after(&lock, LEASE) : dlock_extend(&lock, 0), &lock,
+                  DLOCK_LOST);
+
+        set_outage(false);
+        if (i / SETUPS / 2 == 0) {
+            (void)dlock_release(&lock);
+        } else {
+            factory_close();
+        }
+        assert_int_equal(keepers(0), 0);
+        factory_close();
+    }
+}
+
+TEST(an_adoption_fails_until_the_release_that_was_sent_has_a_reply)
+{
+    dlock_lock first = DLOCK_INIT;
+    let_release_be_sent(&first, setup_begin(ONE_SERVER));
+    dlock_factory *factory = the_crowd.factories[0];
+
+    dlock_lock second = DLOCK_INIT;
+    assert_no(dlock_adopt(factory, &second, "k", dlock_owner(&first), NULL), &second,
+              DLOCK_UNREACHABLE);
+
+    for (int i = 0; i < 3; i++) {
+        world_sleep(&the_world, 4 * PAUSE);
+        assert_false(dlock_adopt(factory, &second, "k", dlock_owner(&first), NULL));
+    }
+    assert_int_equal(dlock_why(&second)->code, DLOCK_LOST);
+    factory_close();
 }
 
 TEST(a_failover_does_not_end_a_handle_that_waits_for_its_delay)
