@@ -86,10 +86,22 @@ static bool dlocki_delayed_was_sent(const dlock_factory *factory, const dlocki_r
     return false;
 }
 
+/* The program wants the lock back, but gets no lock that it could release. So a close must wait for
+ * the debt, as it would for that release. */
+static void dlocki_delayed_await(dlock_factory *factory, const dlocki_record *lock)
+{
+    DLOCKI_EACH_NODE (node, factory) {
+        DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
+            debt->is_awaited = debt->is_awaited || dlocki_is_delayed_for(debt, lock);
+        }
+    }
+}
+
 /* Call before a call that should find the lock. False: it is too late, so the release stays. */
 static bool dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record *lock)
 {
     if (dlocki_delayed_was_sent(factory, lock)) {
+        dlocki_delayed_await(factory, lock);
         return false;
     }
 

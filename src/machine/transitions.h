@@ -32,7 +32,7 @@ static inline unsigned dlocki_next_phases(int phase)
     case DLOCKI_PHASE_HELD:
     case DLOCKI_PHASE_RENEW:   /* also RELEASED, if the release is a debt or the record reclaimed */
         return DLOCKI_TO_CALL | DLOCKI_TO(HELD) | DLOCKI_TO(RENEW) | DLOCKI_TO(LOST) |
-               DLOCKI_TO(RELEASED) | (phase == DLOCKI_PHASE_HELD ? DLOCKI_TO(OWED) : 0u);
+               DLOCKI_TO(RELEASED);
     case DLOCKI_PHASE_DEGRADED:
         return DLOCKI_TO(DEGRADED) | DLOCKI_TO(LOST) | DLOCKI_TO(RELEASED);
     case DLOCKI_PHASE_EXTEND:

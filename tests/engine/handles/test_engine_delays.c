@@ -505,26 +505,51 @@ TEST(a_repeated_delayed_release_that_fails_is_owed_after_its_own_delay)
     }
 }
 
-/* The debt may arrive at any time, so the lock must not become valid again. */
-TEST(a_lock_whose_release_was_sent_is_lost_but_still_released)
+static void is_lost_to_a_call(dlock_lock *lock, bool leaves)
 {
-    for (size_t i = 0; i < 4 * SETUPS; i++) {
+    assert_no(leaves ? dlock_release_after(lock, LEASE) : dlock_extend(lock, 0), lock, DLOCK_LOST);
+}
+
+/* The debt may arrive at any time, so the lock must not become valid again. */
+TEST(a_close_waits_for_a_release_that_was_sent_if_the_program_has_come_back_to_its_lock)
+{
+    enum call_kind { EXTENDS, LEAVES, RELEASES, CALLS };
+    for (int i = 0; i < CALLS * SETUPS; i++) {
         dlock_lock lock = DLOCK_INIT;
         let_release_be_sent(&lock, setup_begin(i % SETUPS));
         set_outage(true);
         run(SETTLE);
 
-        bool leaves = i / SETUPS % 2 != 0;
-        assert_no(leaves ? dlock_release_after(&lock, LEASE) : dlock_extend(&lock, 0), &lock,
-                  DLOCK_LOST);
+        if (i / SETUPS == RELEASES) {
+            assert_no(dlock_release(&lock), &lock, DLOCK_UNREACHABLE);
+        } else {
+            is_lost_to_a_call(&lock, i / SETUPS == LEAVES);
+        }
 
         set_outage(false);
-        if (i / SETUPS / 2 == 0) {
-            (void)dlock_release(&lock);
-        } else {
-            factory_close();
-        }
+        factory_close();
         assert_int_equal(keepers(0), 0);
+    }
+}
+
+TEST(a_call_after_a_release_that_was_sent_spares_an_adopter)
+{
+    for (int leaves = 0; leaves < 2; leaves++) {
+        dlock_lock first = DLOCK_INIT;
+        let_release_be_sent(&first, setup_begin(ONE_SERVER));
+        world_answer(&the_world, RELEASE, SAYS_LATER)->times = 1000;
+
+        dlock_lock second = DLOCK_INIT;
+        join(NULL, NULL);
+        assert_yes(dlock_adopt(the_crowd.factories[1], &second, "k", dlock_owner(&first), NULL),
+                   &second);
+        is_lost_to_a_call(&first, leaves);
+        the_world.fault_count = 0;
+
+        run(2 * DLOCKI_PAUSE_MAX_MS);
+        assert_int_equal(stats_of(the_crowd.factories[0]).debts, 0);
+        assert_yes(dlock_release(&second), &second);
+        dlock_close(the_crowd.factories[1]);
         factory_close();
     }
 }
