@@ -9,18 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { NODES_TEXT_MAX = 1 << 20, KEY_TRIES = 32 * CLUSTER_SLOTS };
-
-/* The caller frees the text. It is "" if the server does not give it. */
-static char *read_nodes(struct server *server)
-{
-    char *text = allocated(malloc(NODES_TEXT_MAX));
-    if (!dlock_server_command(server->factory, "CLUSTER NODES", NULL, text, NODES_TEXT_MAX,
-                              &server->error)) {
-        text[0] = '\0';
-    }
-    return text;
-}
+enum { KEY_TRIES = 32 * CLUSTER_SLOTS };
 
 static void check_slots(struct report *report, const char *text)
 {
@@ -113,22 +102,6 @@ static bool is_stranger(struct server *server, const struct node *node)
 
     free(nodes);
     return other;
-}
-
-bool is_in_same_cluster(struct report *report, struct server *other)
-{
-    char *ours = read_nodes(&report->server);
-    char *theirs = read_nodes(other);
-    bool is_member = false;
-
-    struct node node;
-    for (const char *text = theirs; next_node(&text, &node);) {
-        is_member = is_member || (node.is_myself && strstr(ours, node.id) != NULL);
-    }
-
-    free(ours);
-    free(theirs);
-    return is_member;
 }
 
 /* CLUSTER NODES lists an address and perhaps a name, but locks go where the map says. The caller

@@ -2,9 +2,11 @@
  * connection must find that lock busy. */
 #include "cli/base/login.h"
 #include "cli/doctor/doctor.h"
+#include "cli/doctor/doctor_nodes.h"
 
 #include <errno.h>
 #include <netdb.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
@@ -90,6 +92,22 @@ static bool is_own_replica(struct report *report, struct server *other)
 {
     return other->factory != NULL && server_read_info(other) && server_read_info(&report->server) &&
            server_follows(other, &report->server);
+}
+
+static bool is_in_same_cluster(struct report *report, struct server *other)
+{
+    char *ours = read_nodes(&report->server);
+    char *theirs = read_nodes(other);
+    bool is_member = false;
+
+    struct node node;
+    for (const char *text = theirs; next_node(&text, &node);) {
+        is_member = is_member || (node.is_myself && strstr(ours, node.id) != NULL);
+    }
+
+    free(ours);
+    free(theirs);
+    return is_member;
 }
 
 /* The library would send the same login to this address, and demand the same certificate. */

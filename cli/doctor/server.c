@@ -88,6 +88,18 @@ bool server_read_section(struct server *server, const char *section)
                                 &server->error);
 }
 
+enum { NODES_TEXT_MAX = 1 << 20 };
+
+char *read_nodes(struct server *server)
+{
+    char *text = allocated(malloc(NODES_TEXT_MAX));
+    if (!dlock_server_command(server->factory, "CLUSTER NODES", NULL, text, NODES_TEXT_MAX,
+                              &server->error)) {
+        text[0] = '\0';
+    }
+    return text;
+}
+
 bool server_read_info(struct server *server)
 {
     return server_read_section(server, NULL);

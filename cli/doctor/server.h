@@ -34,6 +34,9 @@ bool server_read_section(struct server *server, const char *section);   /* of IN
 bool server_read_clock(struct server *server, struct clock_offset *offset);
 struct value server_setting(struct server *server, const char *name);
 
+/* The reply to CLUSTER NODES, which the caller frees. It is "" if the server does not give it. */
+char *read_nodes(struct server *server);
+
 /* From a line "name:value" of the INFO that was read last. */
 struct value server_info(const struct server *server, const char *name);
 long long server_number(const struct server *server, const char *name);   /* 0 if it is missing */
