@@ -94,6 +94,17 @@ static bool is_own_replica(struct report *report, struct server *other)
            server_follows(other, &report->server);
 }
 
+static bool lists_node(const char *text, const char *id)
+{
+    struct node node;
+    while (next_node(&text, &node)) {
+        if (strcmp(node.id, id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_in_same_cluster(struct report *report, struct server *other)
 {
     char *ours = read_nodes(&report->server);
@@ -102,7 +113,7 @@ static bool is_in_same_cluster(struct report *report, struct server *other)
 
     struct node node;
     for (const char *text = theirs; next_node(&text, &node);) {
-        is_member = is_member || (node.is_myself && strstr(ours, node.id) != NULL);
+        is_member = is_member || (node.is_myself && lists_node(ours, node.id));
     }
 
     free(ours);
