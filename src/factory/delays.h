@@ -3,8 +3,8 @@
  * node's list, so nothing hurries it, and it does not count towards DLOCK_DEBT_MAX.
  *
  * A program may give a successor the delay to adopt the lock. So the script leaves a lock that
- * another factory has adopted since. Any call of this factory for that lock withdraws the release,
- * unless it has been sent. */
+ * another factory has adopted since. This factory's own extend, release or adoption withdraws the
+ * release, unless it has been sent. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
@@ -73,7 +73,7 @@ static bool dlocki_is_delayed_for(const dlocki_debt *debt, const dlocki_record *
     return debt->delayed_at != NULL && strcmp(debt->delayed_for, lock->_owner) == 0;
 }
 
-/* Then it can arrive at any time, even after a call on a newer connection. */
+/* A release that was sent can arrive at any time, even after a call on a newer connection. */
 static bool dlocki_delayed_was_sent(const dlock_factory *factory, const dlocki_record *lock)
 {
     DLOCKI_EACH_NODE (node, factory) {
