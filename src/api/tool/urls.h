@@ -121,3 +121,8 @@ DLOCK_DEF bool dlocki_tool_has_same_servers(const dlocki_tool_url *one,
     }
     return dlocki_url_server_count(one) == dlocki_url_server_count(other);
 }
+
+DLOCK_DEF const char *dlocki_tool_tls_path_at(const dlocki_tool_url *url, int i)
+{
+    return i <= DLOCKI_TLS_KEY_FILE ? url->factory.url.tls[i] : NULL;
+}

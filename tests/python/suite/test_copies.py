@@ -166,6 +166,27 @@ def test_an_insecure_copy_shares_nothing_with_a_secure_one():
     assert copies[0]._locks._factory() is not copies[1]._locks._factory()
 
 
+def test_settings_with_the_same_hash_share_nothing(server, own_server, monkeypatch):
+    monkeypatch.setattr(dlock._locks, "hash", lambda _: 0, raising=False)
+    one, two = (unpickled(dlock.Locks(each.url).lock("key", wait=0))
+                for each in (server, own_server))
+    with used(one), two:
+        assert not server.is_free() and not own_server.is_free()
+
+
+def test_a_copy_imports_no_module(server):
+    """If another thread forks during an import, the child hangs when it imports the same module."""
+    assert server.run("""
+        import pickle
+
+        pickled = pickle.dumps(locks.lock("key"))
+        with mock.patch("builtins.__import__", wraps=__import__) as importer:
+            pickle.loads(pickled)
+        names = {call.args[0].split(".")[0] for call in importer.call_args_list}
+        assert names <= {"dlock", "functools"}, names  # the pickle names these two
+    """, first="from unittest import mock") == ""
+
+
 def test_a_forked_child_shares_its_own_connections(server):
     assert server.run("""
         import pickle

@@ -1,6 +1,7 @@
 """Passwords, TLS, and servers without scripts."""
 import os
 import pickle
+import shutil
 import socket
 import subprocess
 import traceback
@@ -135,6 +136,49 @@ def test_a_copied_mutex_needs_its_tls_pipe_only_once(server, tmp_path):
         mutex = pickle.loads(pickled)
     with mutex:
         assert mutex.held
+
+
+def test_a_copied_mutex_opens_a_named_tls_pipe_only_once(server, tmp_path):
+    url = serve_tls(server, tmp_path) + f"&tls_ca_file={tmp_path}/pipe"
+    os.mkfifo(tmp_path / "pipe")
+    assert server.run(f"""
+        import copy, subprocess
+
+        def with_full_pipe(read):
+            with subprocess.Popen(["cp", "certificate", "pipe"], cwd={str(tmp_path)!r}):
+                return read()
+
+        mutex = with_full_pipe(lambda: dlock.Locks({url!r}).lock("key"))
+        with with_full_pipe(lambda: copy.deepcopy(mutex)):
+            assert not server.is_free()
+    """) == ""
+
+
+def test_copies_share_connections_until_a_tls_file_changes(server, tmp_path):
+    stranger = tmp_path / "stranger"
+    stranger.mkdir()
+    serve_tls(server, stranger)
+    url = serve_tls(server, tmp_path) + f"&ssl_ca_certs={tmp_path}/certificate"
+    pickled = pickle.dumps(dlock.Locks(url).lock("key"))
+
+    first, second = pickle.loads(pickled), pickle.loads(pickled)
+    with first:
+        assert first._locks._factory() is second._locks._factory()
+        (stranger / "certificate").rename(tmp_path / "certificate")
+        pytest.raises(dlock.Error, pickle.loads(pickled).locked).match("certificate")
+
+
+def test_copies_on_a_quorum_notice_a_changed_tls_file(server, tmp_path):
+    serve_tls(server, tmp_path)
+    servers = [f"rediss://127.0.0.1:{port}?tls_ca_file={tmp_path}/certificate" for port in "123"]
+    pickled = pickle.dumps(dlock.Locks(" ".join(servers)).lock("key"))
+
+    copies = [pickle.loads(pickled), pickle.loads(pickled)]
+    shutil.copy(tmp_path / "certificate", tmp_path / "new")
+    (tmp_path / "new").rename(tmp_path / "certificate")
+    copies.append(pickle.loads(pickled))
+    first, second, third = (mutex._locks._factory() for mutex in copies)
+    assert first is second is not third
 
 
 def test_errors_advise_what_python_can_do(server):
