@@ -70,6 +70,7 @@ static void dlocki_debt_remove(dlocki_debts *debts, dlocki_debt *debt)
     dlocki_debt_mark(debts, debt, false);
     debts->count--;
     dlocki_list_remove(&debt->item);
+    dlocki_list_remove(&debt->in_owners);
     dlocki_wipe(debt, sizeof *debt);
     dlocki_list_append(&debts->spare, &debt->item);
 }

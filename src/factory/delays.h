@@ -23,6 +23,23 @@ static dlocki_debt *dlocki_delayed_first(const dlock_factory *factory)
     return (dlocki_debt *)(void *)factory->delayed.first;
 }
 
+static dlocki_list *dlocki_delayed_chain(dlock_factory *factory, const char *owner)
+{
+    return &factory->delayed_chains[dlocki_owner_bucket(owner)];
+}
+
+/* Walks the delayed releases that may be for this handle, due or not. A close asks for each of its
+ * locks, so a walk of all debts would use up its time. */
+#define DLOCKI_EACH_DELAYED(name, factory, lock) \
+    DLOCKI_EACH (dlocki_debt, name, in_owners, dlocki_delayed_chain(factory, (lock)->_owner)->first)
+
+/* Lets calls find the delayed release, which belongs to this node from now on. */
+static void dlocki_delayed_place(dlocki_node *node, dlocki_debt *debt)
+{
+    debt->delayed_at = node;
+    dlocki_list_append(dlocki_delayed_chain(node->factory, debt->delayed_for), &debt->in_owners);
+}
+
 /* Delays are mostly equal, so the search for the place begins at the end. */
 static void dlocki_delayed_insert(dlock_factory *factory, dlocki_debt *debt)
 {
@@ -46,13 +63,13 @@ static void dlocki_owe_at(const dlocki_record *lock, int64_t at)
     dlocki_list_remove(&debt->item);
     node->debts.count--;
 
-    debt->delayed_at = node;
     debt->due_at = at;
     const dlocki_record *whole = lock->_whole != NULL ? lock->_whole : lock;
     memcpy(debt->delayed_for, whole->_owner, sizeof debt->delayed_for);
     if (dlocki_is_adopted(lock)) {
         memcpy(debt->adopter, node->factory->id, sizeof debt->adopter);
     }
+    dlocki_delayed_place(node, debt);
     dlocki_delayed_insert(node->factory, debt);
 }
 
@@ -70,17 +87,15 @@ static void dlocki_delayed_collect(dlock_factory *factory)
 /* A quorum's part can have another owner than the program's handle. */
 static bool dlocki_is_delayed_for(const dlocki_debt *debt, const dlocki_record *lock)
 {
-    return debt->delayed_at != NULL && strcmp(debt->delayed_for, lock->_owner) == 0;
+    return strcmp(debt->delayed_for, lock->_owner) == 0;
 }
 
 /* A release that was sent can arrive at any time, even after a call on a newer connection. */
-static bool dlocki_delayed_was_sent(const dlock_factory *factory, const dlocki_record *lock)
+static bool dlocki_delayed_was_sent(dlock_factory *factory, const dlocki_record *lock)
 {
-    DLOCKI_EACH_NODE (node, factory) {
-        DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
-            if (debt->was_sent && dlocki_is_delayed_for(debt, lock)) {
-                return true;
-            }
+    DLOCKI_EACH_DELAYED (debt, factory, lock) {
+        if (debt->was_sent && dlocki_is_delayed_for(debt, lock)) {
+            return true;
         }
     }
     return false;
@@ -90,11 +105,18 @@ static bool dlocki_delayed_was_sent(const dlock_factory *factory, const dlocki_r
  * the debt, as it would for that release. */
 static void dlocki_delayed_await(dlock_factory *factory, const dlocki_record *lock)
 {
-    DLOCKI_EACH_NODE (node, factory) {
-        DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
-            debt->is_awaited = debt->is_awaited || dlocki_is_delayed_for(debt, lock);
-        }
+    DLOCKI_EACH_DELAYED (debt, factory, lock) {
+        debt->is_awaited = debt->is_awaited || dlocki_is_delayed_for(debt, lock);
     }
+}
+
+static void dlocki_delayed_remove(dlocki_debt *debt)
+{
+    dlocki_node *node = debt->delayed_at;
+    if (debt->item.list == &node->factory->delayed) {
+        dlocki_debt_append(node, debt);   /* the node does not count it yet */
+    }
+    dlocki_debt_remove(&node->debts, debt);
 }
 
 /* Call before a call that should find the lock. False: it is too late, so the release stays. */
@@ -105,17 +127,9 @@ static bool dlocki_delayed_withdraw(dlock_factory *factory, const dlocki_record 
         return false;
     }
 
-    DLOCKI_EACH_DEBT (debt, factory->delayed.first) {
+    DLOCKI_EACH_DELAYED (debt, factory, lock) {
         if (dlocki_is_delayed_for(debt, lock)) {
-            dlocki_debt_append(debt->delayed_at, debt);
-        }
-    }
-
-    DLOCKI_EACH_NODE (node, factory) {
-        DLOCKI_EACH_DEBT (debt, node->debts.owed.first) {
-            if (dlocki_is_delayed_for(debt, lock)) {
-                dlocki_debt_remove(&node->debts, debt);
-            }
+            dlocki_delayed_remove(debt);
         }
     }
     return true;

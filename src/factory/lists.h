@@ -153,9 +153,14 @@ static uint64_t dlocki_owner_hash(const char *owner)
     return end * DLOCKI_MIXER;
 }
 
+static size_t dlocki_owner_bucket(const char *owner)
+{
+    return (size_t)(dlocki_owner_hash(owner) >> 48) % DLOCKI_CHAINS;
+}
+
 static dlocki_list *dlocki_owner_chain(dlocki_handles *handles, const char *owner)
 {
-    return &handles->chains[(dlocki_owner_hash(owner) >> 48) % DLOCKI_CHAINS];
+    return &handles->chains[dlocki_owner_bucket(owner)];
 }
 
 /* Several nodes can send the same message: only the handle's home counts. */

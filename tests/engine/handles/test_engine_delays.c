@@ -493,6 +493,24 @@ TEST(a_release_is_also_withdrawn_for_a_part_that_has_its_own_owner)
     factory_close();
 }
 
+TEST(a_release_is_also_withdrawn_at_the_new_master_of_its_slot)
+{
+    dlock_lock lock = DLOCK_INIT;
+    owe_release(&lock, setup_begin(CLUSTER));
+    dlock_factory *factory = the_crowd.factories[0];
+    dlocki_node *former = record_of(&lock)->_home;
+    move_slot(TARGET);
+    works_again(factory, "{k}2");
+
+    let_release_fall_due();
+    assert_int_equal(former->debts.count, 0);
+    extends(&lock);
+    run(BRIEF / 2);
+    assert_int_equal(stats_of(factory).debts, 0);
+    assert_int_equal(keepers(0), 1);
+    factory_close();
+}
+
 TEST(a_repeated_delayed_release_that_fails_is_owed_after_its_own_delay)
 {
     for (enum setup setup = ONE_SERVER; setup < SETUPS; setup++) {
@@ -724,6 +742,49 @@ TEST(a_close_sends_a_release_that_is_due_on_an_open_connection)
         factory_close();
         assert_int_equal(keepers(0), 0);
     }
+}
+
+/* The processor time of a close that must release many locks. The server is silent by then, so the
+ * model's work does not count. */
+static clock_t close_cost(bool delays_have_failed)
+{
+    enum { LOCKS = 10000, HOUR = 3600 * 1000 };
+    setup_begin(ONE_SERVER);
+    dlock_lock *locks = calloc(LOCKS, sizeof *locks);
+    assert_non_null(locks);
+    for (int i = 0; i < LOCKS; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "k%d", i);
+        const dlock_options options = {.expiry_ms = 3 * HOUR};
+        assert_yes(dlock_acquire(the_crowd.factories[0], &locks[i], key, &options), &locks[i]);
+    }
+
+    world_answer(&the_world, EXTEND, "-NOPERM no\r\n")->times = LOCKS;
+    int64_t ends_at = the_world.now + HOUR;
+    for (int i = 0; i < LOCKS && delays_have_failed; i++) {
+        assert_false(dlock_release_after(&locks[i], ends_at - the_world.now));
+    }
+
+    world_fault(&the_world, FAULT_MUTE, ANY_COMMAND)->times = LOCKS;
+    world_sleep(&the_world, ends_at - the_world.now);
+    run(SETTLE);
+    assert_int_equal(stats_of(the_crowd.factories[0]).debts, delays_have_failed ? LOCKS : 0);
+
+    clock_t began = clock();
+    dlock_close(the_crowd.factories[0]);
+    clock_t cost = clock() - began;
+
+    the_crowd.factories[0] = NULL;
+    free(locks);
+    factory_close();
+    return cost;
+}
+
+/* Or the close would use up its time before it has sent the first release. */
+TEST(a_release_does_not_search_the_debts_of_all_other_locks)
+{
+    clock_t usual = close_cost(false);
+    assert_in_range(close_cost(true), 0, 10 * usual);
 }
 
 int main(void)
