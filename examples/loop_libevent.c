@@ -107,6 +107,7 @@ static bool loop(struct crowd *crowd)
     }
     if (good) {
         arrive(crowd);
+        await_queue(crowd->setting, crowd->factory);
         sigprocmask(SIG_SETMASK, &crowd->setting->unblocked, NULL);
     }
     while (good && crowd->ended_by == 0 && crowd->tally.ended < crowd->setting->locks) {

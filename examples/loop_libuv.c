@@ -127,6 +127,7 @@ static int loop(struct crowd *crowd)
     crowd->ended_by = watch(crowd);
     if (crowd->ended_by == 0) {
         arrive(crowd);
+        await_queue(crowd->setting, crowd->factory);
         sigprocmask(SIG_SETMASK, &crowd->setting->unblocked, NULL);
     }
     while (crowd->ended_by == 0 && crowd->tally.ended < crowd->setting->locks) {

@@ -147,6 +147,7 @@ static int run(const struct setting *setting)
         complain(setting, "no memory or no descriptor is left");
     } else {
         arrive(&crowd, factory);
+        await_queue(setting, factory);
         signal(SIGINT, on_signal);
         signal(SIGTERM, on_signal);
         sigprocmask(SIG_UNBLOCK, &setting->ends, NULL);

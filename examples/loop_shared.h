@@ -16,7 +16,7 @@
 
 enum { FINE = 0, BROKEN = 1, COULD_NOT_RUN = 2, USAGE = 64, SIGNALLED = 128 };
 
-enum { LOCKS_DEFAULT = 1000, LOCKS_MAX = 100000 };
+enum { LOCKS_DEFAULT = 1000, LOCKS_MAX = 100000, QUEUE_TRIES = 20 };
 
 struct setting {
     const char *program;
@@ -110,6 +110,21 @@ static int in_setting(const char *program, char **argv, int (*example)(const str
     }
     own_server_stop(&server);
     return status;
+}
+
+/* A waiter can be overtaken until the factory has subscribed, which it does only after a refusal.
+ * So the examples call this before their loop releases the first lock. The tries are limited,
+ * because a server without Pub/Sub has no queue. */
+static void await_queue(const struct setting *setting, dlock_factory *factory)
+{
+    for (int tries = 0; tries < QUEUE_TRIES && setting->locks > 1; tries++) {
+        dlock_info info;
+        dlock_error error;
+        (void)dlock_inspect(factory, setting->key, 0, &info, &error);
+        if (error.code != DLOCK_OK || info.waiters > 0) {
+            return;
+        }
+    }
 }
 
 /* ------------------------------------------------------------------------------- the count */

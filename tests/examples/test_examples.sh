@@ -6,7 +6,8 @@
 #
 #     sh tests/examples/test_examples.sh build/debug build/debug/dlock
 #
-# About a minute. Needs redis-server, redis-cli, timeout and /proc; uses servers of its own only.
+# About a minute. Needs redis-server, redis-cli, python3, timeout and /proc; uses servers of its own
+# only.
 set -u
 
 build=${1:?usage: sh tests/examples/test_examples.sh DIRECTORY-OF-THE-PROGRAMS [DLOCK]}
@@ -38,6 +39,9 @@ someone_holds_it() {
 
 start_server
 url=unix://$socket
+python3 tests/examples/first_alone.py "$work/first.sock" "$socket" &
+children="$children $!"
+until_true 60 [ -S "$work/first.sock" ]
 
 # ThreadSanitizer may have a thread of its own.
 case $(basename "$build") in
@@ -68,6 +72,10 @@ for name in $programs; do
     check "$name: about one command to acquire, one to release" \
         between 2000 "$(scripts)" $((2200 + 700 * took))
     check "$name: nothing stays but the fence" only_a_fence
+
+    run 60 "$program" --url "unix://$work/first.sock" --key "$key" --locks 200
+    check "$name: in order, even if the first grant comes before the first refusal" \
+        says_only '200 of 200 locks acquired, in order of arrival, on 2 connections'
 
     # --------------------------------------------- all wait at the same time; ended by Ctrl-C
 
