@@ -67,6 +67,12 @@ move
 check 'a move stops if the users still differ' stops_with 'the users differ'
 check 'replication has not begun then' replies "$new" role:master info
 
+# redis-cli cannot read the line for this user, and still exits with 0.
+pair 'user app on >revoked'
+ask "$old" acl setuser app on '>current' "~it's:*" >/dev/null
+move
+check 'a move stops if a user that exists cannot be replaced' stops_with 'a user was not copied'
+
 # The port of a server that has stopped is free.
 serve "$plain" && halt "$url"
 pair "replica-announce-port ${url##*:}"
