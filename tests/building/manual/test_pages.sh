@@ -152,7 +152,7 @@ with_comma() { echo "$1" | sed 's/...$/,&/'; }
 mutants=$(cat tests/mutants/*.txt tests/mutants/*/*.txt | grep -c '^[a-z]')
 states README.md 'number of mutants' "$(with_comma $((mutants - mutants % 500)))"
 
-for page in README.md docs/performance.md; do
+for page in README.md docs/contributing/benchmarks.md; do
     states $page "header's lines" "$((($(wc -l <dlock.h) + 500) / 1000)),000 lines"
     states $page "header's bytes" "$(wc -c <dlock.h | awk '{ printf "%.1f MB", $1 / 1e6 }')"
 done
