@@ -112,12 +112,19 @@ static int in_setting(const char *program, char **argv, int (*example)(const str
     return status;
 }
 
+static bool is_told_to_end(void)
+{
+    sigset_t pending;
+    sigpending(&pending);
+    return sigismember(&pending, SIGINT) == 1 || sigismember(&pending, SIGTERM) == 1;
+}
+
 /* A waiter can be overtaken until the factory has subscribed, which it does only after a refusal.
  * So the examples call this before their loop releases the first lock. The tries are limited,
  * because a server without Pub/Sub has no queue. */
 static void await_queue(const struct setting *setting, dlock_factory *factory)
 {
-    for (int tries = 0; tries < QUEUE_TRIES && setting->locks > 1; tries++) {
+    for (int tries = 0; tries < QUEUE_TRIES && setting->locks > 1 && !is_told_to_end(); tries++) {
         dlock_info info;
         dlock_error error;
         (void)dlock_inspect(factory, setting->key, 0, &info, &error);

@@ -126,6 +126,23 @@ for name in $programs; do
     check "$name, a jumped queue: says so" \
         says '5 of 5 locks acquired, not in order of arrival, on 2 connections'
 
+    # ------------------------------------------------- without Pub/Sub there is never a queue
+
+    redis acl setuser deaf on '>secret' '~*' resetchannels +@all >/dev/null
+    run 60 "$program" --url "unix://deaf:secret@$socket" --key "$key" --locks 2
+    check "$name, no queue: both get the lock" says '2 of 2 locks acquired, in order'
+
+    redis config resetstat >/dev/null
+    kill -s STOP "$server_pid"
+    start "$program" --url "unix://deaf:secret@$socket" --key "$key" --locks 2
+    blocks_int_and_term() { grep -q '^SigBlk:.*4002$' "/proc/$running/status"; }
+    until_true 30 blocks_int_and_term
+    kill -s INT "$running"
+    kill -s CONT "$server_pid"
+    finish
+    check "$name, no queue: Ctrl-C ends the wait for it" \
+        eval 'is "$status" 130 && between 1 "$(scripts)" 19'
+
     # ----------------------------------------------------------------------------- one alone
 
     run 20 "$program" --url "$url" --key "$key" --locks 1
