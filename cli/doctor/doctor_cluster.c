@@ -143,14 +143,54 @@ static bool check_hidden_master(struct report *report, const struct node *node)
     return is_served;
 }
 
-/* False: no lock can be tried there. */
-static bool check_master(struct report *report, struct node *node, const dlock_factory *map)
+/* Gives the node the address that clients use. False: the map does not list the node. */
+static bool locate(struct node *node, const dlock_factory *map)
 {
-    dlock_config config = {.host = NULL};
     const char *host = map != NULL ? dlocki_tool_node_address(map, node->id, &node->port) : NULL;
     if (host != NULL) {
         snprintf(node->host, sizeof node->host, "%s", host);
     }
+    return host != NULL;
+}
+
+/* The map omits a replica that has failed, and for some seconds a new one. Clients will get the new
+ * one's name if they get its master's name. */
+static struct replica describe_replica(struct node *node, const struct node *master,
+                                       const dlock_factory *map)
+{
+    bool is_mapped = locate(node, map);
+    bool goes_by_name = !is_mapped && strcmp(master->host, master->name) == 0;
+
+    struct replica replica = {.port = node->port,
+                              .has_failed = node->has_failed && !is_mapped,
+                              .can_take_over = !node->refuses_failover};
+    snprintf(replica.host.text, sizeof replica.host.text, "%s",
+             goes_by_name ? node->name : node->host);
+    return replica;
+}
+
+static void check_with_replicas(struct report *report, const struct node *master, const char *nodes,
+                                const dlock_factory *map)
+{
+    struct replica *members =
+        allocated(calloc((size_t)report->known_replicas + 1, sizeof *members));
+    struct node node;
+    for (int count = 0; next_node(&nodes, &node);) {
+        if (strcmp(node.master_id, master->id) == 0) {
+            members[count++] = describe_replica(&node, master, map);
+        }
+    }
+
+    check_cluster_master(report, members);
+    free(members);
+}
+
+/* False: no lock can be tried there. */
+static bool check_master(struct report *report, struct node *node, const char *nodes,
+                         const dlock_factory *map)
+{
+    dlock_config config = {.host = NULL};
+    (void)locate(node, map);
     report->name = (struct value){""};
     if (node->host[0] != '\0' || !node->is_myself) {
         config = (dlock_config){.host = node->host, .port = node->port};
@@ -169,7 +209,7 @@ static bool check_master(struct report *report, struct node *node, const dlock_f
         return false;
     }
     check_master_slots(report, node);
-    check_server(report);
+    check_with_replicas(report, node, nodes, map);
     return true;
 }
 
@@ -213,7 +253,7 @@ bool check_cluster(struct report *report)
         }
         report->failover = failover_of(nodes, node.id);
         report->known_replicas = replicas_of(nodes, node.id);
-        if (!check_master(report, &node, map)) {
+        if (!check_master(report, &node, nodes, map)) {
             note_works(report, 0);
         }
     }

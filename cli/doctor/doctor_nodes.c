@@ -6,6 +6,11 @@
 
 static void read_address(struct node *node, char *address)
 {
+    const char *comma = strchr(address, ',');
+    if (comma != NULL) {
+        snprintf(node->name, sizeof node->name, "%.*s", (int)strcspn(comma + 1, ","), comma + 1);
+    }
+
     address[strcspn(address, "@,")] = '\0';
     const char *colon = strrchr(address, ':');
     if (colon != NULL && sscanf(colon, ":%6d", &node->port) == 1) {

@@ -9,6 +9,7 @@
 struct node {
     char id[41];
     char host[256];               /* "": the node does not know its own address yet */
+    char name[256];               /* its cluster-announce-hostname, or ""           */
     int port;
     char master_id[41];           /* "-": the node is no replica                    */
     bool is_myself;

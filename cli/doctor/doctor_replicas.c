@@ -10,9 +10,26 @@
 /* A healthy replica acknowledges once a second, and INFO counts whole seconds. */
 enum { HEALTHY_LAG_S = 2 };
 
-/* `fields` is the replica's line in the master's INFO. */
-static void check_replica_lag(struct report *report, const char *name, const char *fields)
+/* The master's INFO has a line for each connected replica. False: there is none with this index. */
+static bool find_line(const struct report *report, int index, struct value *line)
 {
+    char name[32];
+    snprintf(name, sizeof name, "slave%d", index);
+    *line = server_info(&report->server, name);
+    return line->text[0] != '\0';
+}
+
+static struct replica parse_line(const char *fields)
+{
+    return (struct replica){.host = list_field(fields, "ip"),
+                            .port = strtol(list_field(fields, "port").text, NULL, 10)};
+}
+
+static void check_replica_lag(struct report *report, const char *fields)
+{
+    const struct replica replica = parse_line(fields);
+    const struct value address = address_text(replica.host.text, replica.port);
+    const char *name = address.text;
     struct value state = list_field(fields, "state");
     struct value shown = list_field(fields, "lag");
     long long lag = strtoll(shown.text, NULL, 10);
@@ -38,7 +55,7 @@ static const char *open_replica(const struct report *report, const char *host, l
                                 struct server *replica)
 {
     if (!is_address(host, port)) {
-        return "The master reports no valid address for this replica.";
+        return "No valid address is known for this replica.";
     }
 
     dlock_config config = report->config;
@@ -49,7 +66,7 @@ static const char *open_replica(const struct report *report, const char *host, l
         return replica->error.text;
     }
 
-    /* The address is the one that the master sees. With NAT it may mean another server here. */
+    /* With NAT, the address may mean another server here. */
     if (!server_follows(replica, &report->server)) {
         return "The server at this address is not a synchronized replica of this master.";
     }
@@ -81,118 +98,189 @@ static void check_replica_clock(struct report *report, const char *name, struct 
         apart ? "; after a failover locks expire early or late: synchronize the clocks" : "");
 }
 
-/* With NAT, the address that the master sees may mean another server here. Clients use that address
- * only if sentinels or a cluster announce it. */
-static void report_refused_login(struct report *report, const char *failure)
-{
-    if (!report->has_sentinels && !report->in_cluster) {
-        say_unchecked(report, WORKS_ALL, "rights",
-                      "if this address leads to the replica, no lock works after a failover, so "
-                      "give it the master's user and password: %s",
-                      failure);
-        return;
-    }
-
-    report->fails_later |= WORKS_ALL;
-    say(report, LEVEL_PROBLEM, "rights",
-        "no lock works after a failover, so give it the master's user and password: %s", failure);
-}
-
-/* A cluster's master can also have a plain replica, as for backups, which it never promotes. */
-static bool is_cluster_member(const struct server *replica)
-{
-    return server_number(replica, "cluster_enabled") != 0;
-}
-
 static void check_own_replicas(struct report *report)
 {
     if (server_number(&report->server, "connected_slaves") > 0) {
-        say_unchecked(report, WORKS_ALL, "replicas",
-                      "its own replicas, which can become the master after a second failover");
+        say_unchecked_replicas(
+            report, WORKS_ALL,
+            "its own replicas, which can become the master after a second failover");
     }
+}
+
+/* ---------------------------------------------------------------------------------- one replica */
+
+/* What a visit has shown. */
+enum verdict {
+    REPLICA_STANDS_BY,   /* it may take over, and has been judged as far as possible */
+    REPLICA_IS_BACKUP,   /* it never takes over                                      */
+    REPLICA_IS_DOWN,     /* it has failed, or has no connection to its master        */
+    REPLICA_REFUSES,     /* the login, so it cannot show whether it is a backup      */
+    REPLICA_VERDICTS
+};
+
+static void report_refused_logins(struct report *report, const char *whom, const char *why)
+{
+    report->fails_later |= WORKS_ALL;
+    say(report, LEVEL_PROBLEM, "rights",
+        "no lock works after a failover, so give %s the master's user and password: %s", whom, why);
+}
+
+/* With NAT, an address from INFO may also mean another server here. */
+static enum verdict judge_refusal(struct report *report, const struct replica *replica,
+                                  const char *failure)
+{
+    if (replica->can_take_over) {
+        report_refused_logins(report, "it", failure);
+        return REPLICA_STANDS_BY;
+    }
+
+    say_unchecked(report, WORKS_ALL, "rights",
+                  "if this address leads to a replica that can take over, no lock works after a "
+                  "failover, so give it the master's user and password: %s",
+                  failure);
+    return REPLICA_REFUSES;
+}
+
+static bool is_cluster_member(const struct server *server)
+{
+    return server_number(server, "cluster_enabled") != 0;
 }
 
 /* report->server is the replica. `failure` is as from open_replica. */
-static void check_as_master(struct report *report, const char *failure, long long connected)
+static enum verdict check_as_master(struct report *report, const struct replica *replica,
+                                    const char *failure, long long connected)
 {
-    dlock_factory *factory = report->server.factory;
-    bool refuses_login = failure != NULL && factory != NULL && dlocki_tool_refuses_login(factory);
-    bool has_no_priority = strcmp(server_info(&report->server, "slave_priority").text, "0") == 0;
+    const struct server *server = &report->server;
+    bool refuses_login =
+        failure != NULL && server->factory != NULL && dlocki_tool_refuses_login(server->factory);
+    bool has_no_priority = strcmp(server_info(server, "slave_priority").text, "0") == 0;
+    bool has_no_link = strcmp(server_info(server, "master_link_status").text, "down") == 0;
 
     if (refuses_login) {
-        report_refused_login(report, failure);
-    } else if (failure != NULL) {
+        return judge_refusal(report, replica, failure);
+    }
+    if (failure != NULL) {
         say_unchecked(report, WORKS_ALL, "settings",
                       "make sure that it has the master's settings and users");
-    } else if (has_no_priority && !is_cluster_member(&report->server)) {
-        say(report, LEVEL_OK, "role", "replica-priority 0 keeps it from becoming the master");
-    } else {
-        check_replica_rights(report);
-        check_replica_settings(report, connected);
-        check_own_replicas(report);
+        return REPLICA_STANDS_BY;
     }
+    if (has_no_priority && !is_cluster_member(server)) {
+        say(report, LEVEL_OK, "role", "replica-priority 0 keeps it from becoming the master");
+        return REPLICA_IS_BACKUP;
+    }
+
+    check_replica_rights(report);
+    check_replica_settings(report, connected);
+    check_own_replicas(report);
+    return has_no_link ? REPLICA_IS_DOWN : REPLICA_STANDS_BY;
 }
 
-/* True: it follows a node of a cluster without being a member. */
-static bool check_replica(struct report *report, const char *fields, long long connected)
+static enum verdict check_replica(struct report *report, const struct replica *replica,
+                                  long long connected)
 {
-    struct value host = list_field(fields, "ip");
-    long port = strtol(list_field(fields, "port").text, NULL, 10);
-    struct value name = address_text(host.text, port);
-    check_replica_lag(report, name.text, fields);
-
-    struct server replica = {.factory = NULL};
-    const char *failure = open_replica(report, host.text, port, &replica);
+    struct value name = address_text(replica->host.text, replica->port);
+    struct server visited = {.factory = NULL};
+    const char *failure = open_replica(report, replica->host.text, replica->port, &visited);
     if (failure != NULL) {
         warn_of_unread_clock(report, name.text, failure);
     } else {
-        check_replica_clock(report, name.text, &replica);
+        check_replica_clock(report, name.text, &visited);
     }
 
     const struct server master = report->server;
     const struct value master_name = report->name;
-    report->server = replica;
+    report->server = visited;
     report->name = name;
     report->is_replica = true;
-    check_as_master(report, failure, connected);
+    enum verdict verdict = check_as_master(report, replica, failure, connected);
 
     report->is_replica = false;
     report->name = master_name;
     report->server = master;
-    dlock_close(replica.factory);
-    return report->in_cluster && failure == NULL && !is_cluster_member(&replica);
+    dlock_close(visited.factory);
+    return verdict;
 }
 
-static void check_each_replica(struct report *report)
-{
-    long long connected = server_number(&report->server, "connected_slaves");
-    int listed = 0;
-    int outsiders = 0;
-    for (;; listed++) {
-        char name[32];
-        snprintf(name, sizeof name, "slave%d", listed);
-        struct value fields = server_info(&report->server, name);
-        if (fields.text[0] == '\0') {
-            break;
-        }
-        outsiders += check_replica(report, fields.text, connected);
-    }
+/* --------------------------------------------------------------------- all replicas of a master */
 
-    bool has_hidden_a_member =
-        connected >= report->known_replicas && connected - outsiders < report->known_replicas;
-    if (has_hidden_a_member) {
-        (void)warn_of_absent_replicas(report, connected - outsiders);
+/* One replica that refuses the login may be a backup, but a failover must choose some replica. */
+static void check_refusals(struct report *report, const int verdicts[REPLICA_VERDICTS])
+{
+    bool has_other_choice = verdicts[REPLICA_STANDS_BY] > 0 || verdicts[REPLICA_IS_DOWN] > 0;
+    if (verdicts[REPLICA_REFUSES] > 0 && !has_other_choice) {
+        report_refused_logins(report, "the replicas",
+                              "Each one that could take over refuses the login.");
+    }
+}
+
+/* Returns the number of replicas that INFO lists. */
+static int check_lags(struct report *report)
+{
+    int listed = 0;
+    for (struct value line; find_line(report, listed, &line); listed++) {
+        check_replica_lag(report, line.text);
+    }
+    return listed;
+}
+
+static void check_listed_replicas(struct report *report, long long connected)
+{
+    int verdicts[REPLICA_VERDICTS] = {0};
+    int listed = 0;
+    for (struct value line; find_line(report, listed, &line); listed++) {
+        const struct replica replica = parse_line(line.text);
+        check_replica_lag(report, line.text);
+        verdicts[check_replica(report, &replica, connected)]++;
     }
 
     if (listed < connected) {
-        say_unchecked(report, WORKS_ALL, "replicas", "INFO has the addresses of %d of %lld", listed,
-                      connected);
+        char why[80];
+        snprintf(why, sizeof why, "INFO has the addresses of %d of %lld", listed, connected);
+        say_unchecked_replicas(report, WORKS_ALL, why);
+    } else if (report->has_sentinels && report->known_replicas <= connected) {
+        check_refusals(report, verdicts);
     }
 }
 
 void check_server(struct report *report)
 {
-    if (check_master_settings(report)) {
-        check_each_replica(report);
+    if (!check_master_settings(report)) {
+        return;
+    }
+
+    long long connected = server_number(&report->server, "connected_slaves");
+    if (!is_cluster_member(&report->server)) {
+        check_listed_replicas(report, connected);
+    } else if (check_lags(report) > 0 || connected > 0) {
+        say_unchecked_replicas(report, WORKS_ALL,
+                               "in a cluster, that needs a URL with a port, and +cluster|nodes");
+    }
+}
+
+/* INFO has the address from which a replica has connected. With NAT that may be another server's,
+ * which must not get the password. INFO also counts plain replicas, as for backups, which a cluster
+ * never promotes. */
+void check_cluster_master(struct report *report, const struct replica *members)
+{
+    if (!check_master_settings(report)) {
+        return;
+    }
+
+    long long connected = server_number(&report->server, "connected_slaves");
+    if (check_lags(report) < connected) {
+        say_unchecked(report, 0, "replica lag", "INFO does not list each replica");
+    }
+
+    int verdicts[REPLICA_VERDICTS] = {0};
+    for (int i = 0; i < report->known_replicas; i++) {
+        const struct replica *member = &members[i];
+        verdicts[member->has_failed ? REPLICA_IS_DOWN : check_replica(report, member, connected)]++;
+    }
+    check_refusals(report, verdicts);
+
+    int down = verdicts[REPLICA_IS_DOWN];
+    bool has_hidden_a_member = down > 0 && connected >= report->known_replicas;
+    if (has_hidden_a_member) {
+        (void)warn_of_absent_replicas(report, report->known_replicas - down);
     }
 }

@@ -56,20 +56,30 @@ check 'no replicas: no advice about them' not says min-replicas
 
 # ------------------------------------------------------------------------------------ replicas
 
-cat >"$work/ahead.c" <<'END'
+cat >"$work/shift.c" <<'END'
 #include <time.h>
 int gettimeofday(struct timespec *now, void *zone)
 {
     (void)zone;
     clock_gettime(CLOCK_REALTIME, now);
-    now->tv_sec += 600;
+    now->tv_sec += SHIFT;
     now->tv_nsec /= 1000;
     return 0;
 }
 END
-${CC:-cc} -shared -fPIC -o "$work/ahead.so" "$work/ahead.c"
+${CC:-cc} -shared -fPIC -DSHIFT=600 -o "$work/ahead.so" "$work/shift.c"
+${CC:-cc} -shared -fPIC -DSHIFT=-600 -o "$work/behind.so" "$work/shift.c"
 follows="$common
 replicaof 127.0.0.1 $master"
+preload=$work/behind.so
+serve behind port "$follows"
+preload=
+until_true 60 online master 1
+doctor
+check "a replica's clock is behind" finds warning "replica time .*:$port: .* -[56][0-9][0-9]\.[0-9]*"
+kill -s KILL "$pid"
+until_true 60 online master 0
+
 preload=$work/ahead.so
 serve ahead port "$follows"
 preload=

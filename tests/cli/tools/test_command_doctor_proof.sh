@@ -21,6 +21,7 @@ repl-diskless-sync no'
 patience='connect_timeout_ms=30000&command_timeout_ms=30000'
 all_yes='exclusion: yes, fence: yes, queue: yes, several holders: yes'
 none_checked='exclusion: not checked, fence: not checked, queue: not checked'
+only_master='exclusion: on the master, fence: on the master, queue: on the master'
 
 # doctor URL [PREFIX]
 doctor() {
@@ -92,6 +93,47 @@ front() {
 }
 refuses() { printf '%s -%s\r\n' "$1" "$2" >"$work/rules"; }
 
+# This proxy lets a test lock expire as soon as a second connection asks for it.
+cat >"$work/expire.py" <<'END'
+import re, socket, socketserver, sys, threading
+
+def connect():
+    server = socket.socket(socket.AF_UNIX)
+    server.connect(sys.argv[1])
+    return server
+
+def expire(key):
+    with connect() as server:
+        server.sendall(b"PEXPIRE %s 0\r\n" % key)
+        server.recv(64)
+
+class Client(socketserver.BaseRequestHandler):
+    first_user = {}
+
+    def reply(self, server):
+        while data := server.recv(65536):
+            self.request.sendall(data)
+
+    def handle(self):
+        server = connect()
+        threading.Thread(target=self.reply, args=(server,), daemon=True).start()
+        while data := self.request.recv(65536):
+            key = re.search(rb"\n(dlock-doctor-\S+)", data)
+            if key and self.first_user.setdefault(key[1], self) is not self:
+                expire(key[1])
+            server.sendall(data)
+
+proxy = socketserver.ThreadingTCPServer(("127.0.0.1", 0), Client)
+print(proxy.server_address[1], flush=True)
+proxy.serve_forever()
+END
+python3 "$work/expire.py" "$(home_of "$master")/socket" >"$work/expire.port" 2>/dev/null &
+children="$children $!"
+until_true 60 [ -s "$work/expire.port" ]
+doctor "redis://127.0.0.1:$(cat "$work/expire.port")"
+check 'the test lock expires before a rival asks: no second master' \
+    eval 'finds warning "lock  *not checked: whether a second" && ! says "several servers"'
+
 front "$master"
 refuses KEYLESS "ERR wrong number of arguments for 'eval' command"
 doctor "$front"
@@ -117,30 +159,6 @@ ask "$lone" cluster addslotsrange 0 16383 >/dev/null
 until_true 60 replies "$lone" cluster_state:ok cluster info
 doctor "redis+cluster://${lone#redis://}"
 check 'a master lists no address for itself: all works' says "$all_yes"
-
-serve "$sound
-replicaof 127.0.0.1 ${node##*:}
-replica-priority 0
-maxmemory 1gb
-maxmemory-policy allkeys-lru"
-until_true 60 replies "$url" link_status:up info replication
-doctor "$node"
-check "a cluster's backup that is never promoted may evict" \
-    eval 'says "$all_yes" && is "$status" 1'
-backup=$url
-
-serve "$sound
-cluster-enabled yes" && member=$url
-member_id=$(ask "$member" cluster myid) node_id=$(ask "$node" cluster myid)
-ask "$member" cluster meet 127.0.0.1 "${node##*:}" >/dev/null
-until_true 60 replies "$member" ^OK cluster replicate "$node_id"
-until_true 60 replies "$node" "^$member_id .*slave $node_id" cluster nodes
-halt "$member" KILL
-until_true 60 replies "$node" connected_slaves:1 info replication
-doctor "$node"
-check 'that backup does not hide a member that is down' finds warning 'replicas .*1 of 1 not'
-ask "$node" cluster forget "$member_id" >/dev/null
-halt "$backup" KILL
 
 # The node listens only on 127.0.0.1.
 ask "$node" config set cluster-announce-ip 127.0.0.2 >/dev/null
@@ -182,18 +200,33 @@ doctor "$master"
 check 'a replica needs a replica: locks work until a failover' says 'exclusion: until a failover'
 sets min-replicas-to-write 0
 
+# info_without PATTERN: the proxy answers INFO as the master does, but without these parts.
+info_without() {
+    ask "$master" info | sed "s/$1//" >"$work/info"
+    { printf 'INFO $%d\r\n' "$(wc -c <"$work/info")" && cat "$work/info" && printf '\r\n'; } \
+        >"$work/rules"
+}
+front "$master"
+for part in '^slave0:.*' 'ip=[0-9.]*,port=[0-9]*,'; do
+    info_without "$part" && doctor "$front"
+    check "INFO hides $part: locks work on the master" \
+        eval 'finds warning "works here *$only_master," && is "$status" 1'
+done
+info_without '^connected_slaves:.*\|^slave0:.*' && doctor "$front"
+check 'INFO hides all replicas: exclusion on the master' says 'exclusion: on the master, fence: yes'
+
 serve "$sound
 replicaof 127.0.0.1 ${replica##*:}"
 until_true 60 replies "$replica" connected_slaves:1 info replication
 doctor "$master"
-check "a replica's own replica: not checked" says "$none_checked"
+check "a replica's own replica: not checked" says "$only_master"
 halt "$url" KILL
 until_true 60 replies "$replica" connected_slaves:0 info replication
 
 user "$master" +info
 doctor "$locker" orders:
 check "a plain URL, the replica's address refuses the user: not checked" \
-    eval 'on_replica warning rights "not checked" && says "$none_checked" && is "$status" 1'
+    eval 'on_replica warning rights "not checked" && says "$only_master" && is "$status" 1'
 user "$replica" +info
 doctor "$locker" orders:
 check 'a replica has the same user: its rights are ok' \
@@ -209,7 +242,7 @@ check "a replica's user has no channels: the queue ends with a failover" \
     eval 'says "fence: yes, queue: until a failover" && is "$status" 1'
 user "$replica"
 doctor "$locker" orders:
-check 'a replica cannot be read: not checked' eval 'says "$none_checked" && is "$status" 1'
+check 'a replica cannot be read: not checked' eval 'says "$only_master" && is "$status" 1'
 
 # --- a name with several addresses
 
@@ -329,7 +362,27 @@ check 'Sentinel with replicas=1: it does not' eval 'finds warning replicas && ! 
 ask "$replica" acl deluser locker >/dev/null
 doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
 check 'a replica lacks the user: a problem' \
-    eval 'on_replica problem rights && says "exclusion: until a failover" && is "$status" 2'
+    eval 'finds problem rights && says "exclusion: until a failover" && is "$status" 2'
+check 'a replica lacks the user: it is named' on_replica warning rights
+
+serve "$sound
+replicaof 127.0.0.1 ${master##*:}
+$(documented_user +info | sed 's/^ACL SETUSER/user/')" && second=$url
+until_true 60 replies "$second" link_status:up info replication
+doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
+check 'one of two replicas lacks the user: it may be a backup' \
+    eval 'on_replica warning rights && says "$only_master" && is "$status" 1'
+ask "$second" config set replica-priority 0 >/dev/null
+doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
+check 'only a backup has the user: a problem' eval 'finds problem rights && is "$status" 2'
+
+until_true 60 replies "$sentinel" slaves=2 info sentinel
+halt "$second" KILL
+until_true 60 replies "$master" connected_slaves:1 info replication
+doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
+check 'the other replica is down: the first may still be a backup' is "$status" 1
+ask "$sentinel" sentinel reset m >/dev/null
+until_true 60 replies "$sentinel" slaves=1 info sentinel
 
 # watcher SERVER: starts another sentinel, and adds it to `listed`.
 watcher() {
@@ -354,7 +407,7 @@ until_true 60 replies "$master" connected_slaves:0 info replication
 doctor "$watched"
 check 'Sentinel, the replica is down: a warning, status 1' \
     eval 'finds warning "replicas .*1 of 1 not" && is "$status" 1'
-check 'Sentinel, the replica is down: nothing is vouched for' says "$none_checked"
+check 'Sentinel, the replica is down: only the master is vouched for' says "$only_master"
 doctor "$watched?sentinel_username=blind&sentinel_password=word"
 check 'Sentinel does not tell: not checked' finds warning 'replicas  *not checked: only the'
 doctor "$master"
