@@ -368,11 +368,23 @@ done
 
 # ------------------------------------------------------- leader.service: the steps to install it
 
+# `make test-deployments` has the real systemd. This stand-in only reads the file of variables.
+mkdir "$work/systemd"
+cat >"$work/systemd/systemd-run" <<'END'
+#!/bin/sh
+while [ "$1" != dlock ]; do
+    case $1 in EnvironmentFile=*) export "$(cat "${1#*=}")" ;; esac
+    shift
+done
+exec "$@"
+END
+chmod +x "$work/systemd/systemd-run"
+
 # install_unit URL: runs the steps of the unit's comment, below $work/etc, and without systemd.
 install_unit() {
     mkdir -p "$work/etc/systemd/system"
     steps=$(sed -n "s|/etc/|$work&|g; s/-w 10/-w 2/; s/^#     //p" examples/leader.service)
-    run 60 env -C examples PATH="${dlock%/*}:$PATH" sh -c "
+    run 60 env -C examples PATH="$work/systemd:${dlock%/*}:$PATH" sh -c "
         editor() { echo 'DLOCK_URL=$1' >\"\$1\"; }
         systemctl() { echo \"systemctl \$*\"; }
         $steps"

@@ -1,6 +1,6 @@
 """Prints the command of a sample in docs/containers.md, quoted for a shell.
 
-usage: container.py Dockerfile|CronJob|Deployment JOB_NAME
+usage: container.py Dockerfile|CronJob|Deployment|probe|script JOB_NAME
 """
 import json
 import pathlib
@@ -26,7 +26,14 @@ def expanded(container, job):
 def command(kind, job):
     if kind == "Dockerfile":
         return json.loads(re.search(r"^ENTRYPOINT (.*)", PAGE, re.M)[1])
+    if kind == "script":
+        return ["sh", "-c", re.search(r"^```sh\n(.*?)^```", PAGE, re.M | re.S)[1]]
+    if kind == "probe":
+        return container_of("Deployment")["readinessProbe"]["exec"]["command"]
+    return expanded(container_of(kind), job)
 
+
+def container_of(kind):
     manifests = map(yaml.safe_load, re.findall(r"^```yaml\n(.*?)^```", PAGE, re.M | re.S))
     [spec] = [manifest["spec"] for manifest in manifests if manifest["kind"] == kind]
     if kind == "CronJob":
@@ -36,7 +43,7 @@ def command(kind, job):
 
     [container] = spec["template"]["spec"]["containers"]
     assert container["envFrom"] == [{"secretRef": {"name": "dlock"}}]
-    return expanded(container, job)
+    return container
 
 
 print(shlex.join(command(*sys.argv[1:])))

@@ -27,6 +27,7 @@ while [ -d "$POD" ] && [ ! -s "$POD/exit" ]; do sleep 0.1; done
 exit "$(cat "$POD/exit")"
 END
 cp "$image/worker" "$image/backup"
+cp "$image/worker" "$image/migrate"
 chmod +x "$image"/*
 
 # --- pods
@@ -42,7 +43,8 @@ fi
 pod() {
     mkdir "$work/$1"
     line=$(/usr/bin/python3 tests/building/manual/container.py "$2" "${3:-backup-1}") || exit 1
-    POD=$work/$1 PATH=$image:$PATH $engine sh -c "exec $line" </dev/null >>"$out" 2>&1 &
+    POD=$work/$1 PATH=$image:$PATH env -C "$image" --default-signal=INT $engine \
+        sh -c "exec $line" </dev/null >>"$out" 2>&1 &
     echo $! >"$work/$1/engine"
     children="$children $!"
 }
@@ -95,8 +97,10 @@ check 'CronJob: an interrupted job runs again' works failing
 pod second CronJob
 check 'CronJob: a failure is the status of the pod' job_ends failing 3
 check 'CronJob: another pod takes over' eval 'works second && job_ends second 0'
+: >"$out"
 pod late CronJob
 check 'CronJob: a later pod succeeds without the job' exits late 0
+check 'CronJob: its log says so' grep -q 'backup-1' "$out"
 pod next CronJob backup-2
 check 'CronJob: the next Job runs, even on the same date' eval 'works next && job_ends next 0'
 
@@ -109,6 +113,30 @@ check 'Deployment: a lost lock ends the job' gets_term leader
 echo 0 >"$work/leader/exit"
 check 'Deployment: the status is then 75' exits leader 75
 check 'Deployment: the waiter takes over' eval 'works standby && job_ends standby 0'
+
+RELEASE=v1 pod start script
+works start
+signal start INT
+check 'start script: Ctrl-C reaches the migration' gets_term start
+check 'start script: it ends with the migration' job_ends start 143
+
+# --- a server that is down
+
+is_ready() {
+    probe=$(/usr/bin/python3 tests/building/manual/container.py probe none) &&
+        PATH=$image:$PATH sh -c "$probe" >>"$out" 2>&1
+}
+DLOCK_URL=unix://$work/late.sock
+pod early-leader Deployment
+pod early-job CronJob
+check 'Deployment: a pod that cannot reach the server is not ready' eval '! is_ready'
+sleep 1
+launch_server late --port 0 --save ''
+children="$children $server_pid"
+check 'Deployment: the pod waits for the server' works early-leader
+check 'Deployment: then it is ready' is_ready
+check 'CronJob: the pod waits for the server' eval 'works early-job && job_ends early-job 0'
+job_ends early-leader 0
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

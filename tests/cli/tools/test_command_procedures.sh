@@ -119,9 +119,13 @@ export DLOCK_URL="redis://app:secret@${url#redis://}?prefix=orders:"
 run 60 "$dlock" --once 1 job "$dlock" --holders 2 pool "$dlock" status
 check 'that user runs a job once, takes a seat, and lists both' \
     eval 'is "$status" 0 && says job && says pool'
-run 60 "$dlock" doctor
-check 'doctor can read the settings' finds ok eviction
 check 'the server has refused that user no command' not replies "$url" '^command$' acl log
+run 60 "$dlock" doctor
+check 'doctor can read the eviction policy' finds ok eviction
+check 'the server has refused doctor only CONFIG GET' \
+    is "$(ask "$url" acl log | sed -n '/^object$/{n;p}' | sort -u)" 'config|get'
+run 20 redis-cli -u "redis://app:secret@${url#redis://}" config get requirepass
+check "that user cannot read the administrator's password" says NOPERM
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
