@@ -38,6 +38,20 @@ def test_copies_share_their_connections_until_the_last_is_gone(own_server, dupli
     assert set(dlock._locks._shared) <= earlier
 
 
+@pytest.mark.parametrize("duplicate", [unpickled, copy.deepcopy])
+def test_each_copy_of_many_mutexes_opens_one_factory(locks, monkeypatch, duplicate):
+    """Each one takes memory, even if it never connects."""
+    opened, factory = [], dlock._locks.Factory
+    mutexes = duplicate([locks.lock(f"key{number}") for number in range(20)])
+    monkeypatch.setattr(dlock._locks, "Factory", lambda *args: opened.append(1) or factory(*args))
+
+    for _ in range(3):
+        opened.clear()
+        mutexes = duplicate(mutexes)
+        assert len(opened) == 1
+        used(mutexes[0])
+
+
 def test_copies_in_threads_exclude_each_other(locks, server, threads):
     pickled, start, inside = pickle.dumps(locks.lock("key")), threading.Barrier(8), threading.Lock()
 
