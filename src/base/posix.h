@@ -68,6 +68,8 @@ static bool dlocki_random_system(unsigned char *bytes, size_t count)
 #ifdef DLOCKI_BSD
         size_t piece = count < 256 ? count : 256;   /* the limit of getentropy */
         ssize_t got = getentropy(bytes, piece) == 0 ? (ssize_t)piece : -1;
+#elif defined(DLOCKI_NO_GETRANDOM)
+        ssize_t got = 0;   /* only the device is left */
 #else
         ssize_t got = getrandom(bytes, count, 0);
 #endif

@@ -43,8 +43,9 @@ static inline void *stack_probe_run(void *argument)
 static inline void assert_stack_suffices(const char *url, const dlock_config *config)
 {
     struct stack_probe probe = {.url = url, .config = config};
+    /* Shared, because glibc 2.17 discards the private pages of a thread that ends. */
     unsigned char *stack =
-        mmap(NULL, STACK_SIZE, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+        mmap(NULL, STACK_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_true(stack != MAP_FAILED);
     memset(stack, STACK_PAINT, STACK_SIZE);
 

@@ -17,7 +17,7 @@ OLDEST := $(if $(QUICK),$(QUICK_OLDEST),$(call TESTS_IN,live))
 # Those that run the scripts in Lua 5.4, with each form of scores. The simulator does, too.
 PORTABLE := $(addprefix test_engine_,features order queue grant hints quorum_healing)
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
-PORTS := musl armhf s390x
+PORTS := musl glibc2.17 armhf s390x
 
 # The programs of build/debug, linked with a model that has Lua 5.4.
 LUA54_CFLAGS = $(call PKG_CONFIG_OR,--cflags lua5.4,-I/usr/include/lua5.4)

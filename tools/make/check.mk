@@ -20,7 +20,7 @@
 CHECK_REST := rest QUICK=1 DLOCK_SEEDS=2000 CC=clang CXX=clang++
 CHECK_ASAN := asan $(SANITIZER_OPTIONS) DLOCK_SEEDS=1000
 CHECK_MATRIX := matrix QUICK=1 DLOCK_SEEDS=1000 CC=clang CXX=clang++ TEST_JOBS=2
-CHECK_PORTS := musl armhf
+CHECK_PORTS := musl glibc2.17 armhf
 MATRIX_PARTS = $(foreach part,$(1),'$(part): tools/matrix.sh run build/matrix $(part)')
 
 CHECK_WAITING := \
