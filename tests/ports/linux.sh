@@ -48,7 +48,7 @@ use_old_glibc() {
     triplet=x86_64-conda-linux-gnu
     root=$(conda_prefix sysroot_linux-64 2.17)/$triplet/sysroot || exit
     sysroot="--sysroot=$root -B$root/usr/lib64 -L$root/lib64"
-    compiler="gcc $sysroot -DMADV_WIPEONFORK=18" # as docs/building.md advises
+    compiler="gcc $sysroot"
     rpath="-Wl,-rpath,$root/lib64,--disable-new-dtags,--dynamic-linker,$root/lib64/ld-2.17.so"
     for_tests='-isystem tests/ports/glibc -Wl,--no-as-needed,-lrt'
 }
