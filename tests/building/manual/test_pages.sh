@@ -150,7 +150,7 @@ same_set 'that picture has the measured figures' \
 
 with_comma() { echo "$1" | sed 's/...$/,&/'; }
 mutants=$(cat tests/mutants/*.txt tests/mutants/*/*.txt | grep -c '^[a-z]')
-states README.md 'number of mutants' "$(with_comma $((mutants - mutants % 500)))"
+states README.md 'number of mutants' "$(with_comma $((mutants - mutants % 500))) planted bugs"
 
 for page in README.md docs/contributing/benchmarks.md; do
     states $page "header's lines" "$((($(wc -l <dlock.h) + 500) / 1000)),000 lines"
@@ -286,7 +286,7 @@ compare 'EXIT STATUS' status
 
 same_set 'the man page and docs/renewal.md let a job survive the same outage' \
     "$(as_one_line cli/share/dlock.1 | sed -n 's/.*the defaults, that is \([0-9]*\).*/\1/p')" \
-    "$(as_one_line docs/renewal.md | sed -n 's/.*10 s; the default survives \([0-9]*\) s.*/\1/p')"
+    "$(as_one_line docs/renewal.md | sed -n 's/.*by that period: \([0-9]*\) s by default.*/\1/p')"
 least_percent=$(as_one_line cli/share/dlock.1 | grep -oE 'outage of [a-z ]*[0-9]+%' |
     grep -oE '[0-9]+' | sort -n | head -n 1)
 check 'by the man page, a lease of three times the outage is enough' \
