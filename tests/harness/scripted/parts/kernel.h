@@ -184,16 +184,17 @@ static inline long fake_send(void *world, int fd, const void *bytes, size_t coun
         socket->sent_one = true;
         count = 1;
     }
+    /* A peer that has closed answers with a reset, so its socket does not stay full. */
+    if (socket->hung_up && our->now >= socket->eof_at) {
+        bool second = socket->broken || socket->reset;
+        socket->broken = true; /* the kernel takes one send before it notices */
+        return second ? -EPIPE : (long)count;
+    }
     if (our->send_room >= 0 && count > (size_t)our->send_room) {
         count = (size_t)our->send_room;
     }
     if (count == 0) {
         return -EAGAIN;
-    }
-    if (socket->hung_up && our->now >= socket->eof_at) {
-        bool second = socket->broken || socket->reset;
-        socket->broken = true; /* the kernel takes one send before it notices */
-        return second ? -EPIPE : (long)count;
     }
     our->send_room -= our->send_room >= 0 ? (long)count : 0;
     our->sends++;
