@@ -279,6 +279,54 @@ static const struct fuzz_member report_members[] = {
     {0},
 };
 
+static bool has_start(const char *text, const char *start)
+{
+    return strncmp(text, start, strlen(start)) == 0;
+}
+
+/* The level that a line of the report shows. No server can begin a line of its own. */
+static enum level level_shown(const char *line, bool is_json)
+{
+    const char *word = is_json ? line + strlen(" {\"level\": \"") : line;
+    if (has_start(word, "ok")) {
+        return LEVEL_OK;
+    }
+    FUZZ_CHECK(has_start(word, "warning") || has_start(word, "problem"));
+    return word[0] == 'w' ? LEVEL_WARNING : LEVEL_PROBLEM;
+}
+
+/* Advice and missing facts look like other warnings, but leave the status. These subjects have no
+ * advice. */
+static bool must_raise_status(const char *line, bool is_json)
+{
+    static const char *const subjects[] = {"role", "safety", "eviction", "memory", "clock"};
+    const char *subject =
+        line + strlen(is_json ? " {\"level\": \"warning\", \"check\": \"" : "warning  ");
+    const char *doubt = strstr(line, "not checked");
+    bool has_no_advice = false;
+    for (size_t i = 0; i < sizeof subjects / sizeof *subjects; i++) {
+        has_no_advice = has_no_advice || has_start(subject, subjects[i]);
+    }
+    return has_no_advice && (doubt == NULL || doubt > line + strcspn(line, "\n"));
+}
+
+/* The status is at most the worst level shown, and only a warning may leave it lower. */
+static void status_check(const struct report *report)
+{
+    const bool is_json = report->settings->json;
+    enum level least = report->at_risk ? LEVEL_WARNING : LEVEL_OK;
+    enum level most = LEVEL_OK;
+    for (const char *line = captured(&world.out); *line != 0;) {
+        const size_t length = strcspn(line, "\n");
+        const enum level level = level_shown(line, is_json);
+        const bool may_leave = level == LEVEL_WARNING && !must_raise_status(line, is_json);
+        most = level > most ? level : most;
+        least = level > least && !may_leave ? level : least;
+        line += length + (line[length] != 0);
+    }
+    FUZZ_CHECK(report->began && least <= report->worst && report->worst <= most);
+}
+
 /* `how` is the first line: its words choose the format and the set-up. */
 static void doctor_try(const char *how)
 {
@@ -300,19 +348,7 @@ static void doctor_try(const char *how)
     fuzz_unwatch(&report, sizeof report);
     info_check(&report.server, "role");
     info_check(&report.server, "maxmemory");
-    enum level worst = LEVEL_OK;
-    for (const char *line = captured(&world.out); *line != 0;) {
-        size_t length = strcspn(line, "\n");
-        const char *word = settings.json ? line + strlen(" {\"level\": \"") : line;
-        enum level level = LEVEL_OK;
-        while (strncmp(word, levels[level], strlen(levels[level])) != 0) {
-            FUZZ_CHECK(level++ < LEVEL_PROBLEM);   /* no server can begin a line of its own */
-        }
-        worst = level > worst ? level : worst;
-        line += length + (line[length] != 0);
-    }
-    FUZZ_CHECK(report.began && report.worst == worst);
-    FUZZ_CHECK(!report.at_risk || worst > LEVEL_OK);
+    status_check(&report);
 }
 
 /* Writes a node's line as a server would, and reads it again. */

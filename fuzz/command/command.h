@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <setjmp.h>
+#include <time.h>
 #include <unistd.h>
 
 struct capture {
@@ -80,6 +81,15 @@ static int world_gethostname(char *name, size_t size)
     return world_section("host", name, size) ? 0 : -1;
 }
 
+/* The clock stands still, so that an input always has the same result. The seed doctor-healthy has
+ * this time. */
+static int world_clock_gettime(clockid_t clock, struct timespec *now)
+{
+    (void)clock;
+    *now = (struct timespec){.tv_sec = 1700000000};
+    return 0;
+}
+
 #undef stdout
 #undef stderr
 #undef printf
@@ -92,6 +102,7 @@ static int world_gethostname(char *name, size_t size)
 #define exit world_exit
 #define fopen world_fopen
 #define gethostname world_gethostname
+#define clock_gettime world_clock_gettime
 
 /* NOLINTBEGIN(bugprone-suspicious-include): the macros above must apply to these files */
 #include "cli/base/command.c"
