@@ -6,9 +6,10 @@
 #ifndef FUZZ_IS_LINKED
 #define DLOCK_STATIC   /* so that the compiler can skip most of the library */
 #endif
-#define DLOCKI_TOOL   /* for fuzz/small/clients.h */
+#define DLOCKI_TOOL   /* for fuzz/small/answers.h and clients.h */
 #include "fuzz/shared/edges.h"
 #include "fuzz/shared/quarantine.h"
+#include "fuzz/small/answers.h"
 #include "fuzz/small/clients.h"
 #include "fuzz/small/cluster.h"
 #include "fuzz/small/copy.h"
@@ -25,6 +26,7 @@
 #include "fuzz/small/types.h"
 #include "fuzz/small/url.h"
 #include "fuzz/small/verdict.h"
+#include "fuzz/small/votes.h"
 
 static const struct parser {
     char letter;
@@ -43,6 +45,8 @@ static const struct parser {
     {'r', 0, NULL, copy_case},        /* reply    */
     {'c', 0, NULL, cluster_case},     /* cluster  */
     {'s', 0, NULL, sentinel_case},    /* sentinel */
+    {'a', 0, NULL, answers_case},     /* answers  */
+    {'b', 0, NULL, votes_case},       /* ballot   */
     {'n', 0, NULL, scout_case},       /* new      */
     {'l', 0, NULL, late_case},        /* late     */
     {'f', 0, NULL, failover_case},    /* failover */

@@ -20,6 +20,7 @@ static inline void clients_heading_check(const char *text)
         dlock_client first = {0};
         const dlocki_tool_clients shown = dlocki_tool_read_clients(text, &first);
         FUZZ_CHECK(shown.now_us == want.now_us && shown.has_names == want.has_names);
+        FUZZ_CHECK(dlocki_tool_granted_us(&got.info) == 0 || want.info.held);
     }
 }
 
@@ -72,7 +73,7 @@ static inline void clients_name_check(const char *text)
     free(host);
 
     dlock_client client = {.owner = PLAIN_OWNER};
-    dlocki_client_name(name, dlocki_client_factory("", &client), &client);
+    dlocki_tool_read_name(name, dlocki_client_factory("", &client), &client);
     FUZZ_CHECK(strcmp(client.name, want) == 0);
 }
 

@@ -4,6 +4,16 @@
 
 #include "fuzz/small/plain.h"
 
+static inline dlocki_sentinel *sentinel_at(const dlocki_node *node, int number)
+{
+    dlocki_sentinel *sentinel = dlocki_sentinel_first(node->sentinels);
+    for (; sentinel != NULL && number > 0; number--) {
+        sentinel = dlocki_sentinel_from(node->sentinels, sentinel + 1);
+    }
+    FUZZ_CHECK(sentinel != NULL);
+    return sentinel;
+}
+
 /* Passes on the reply to a command of this kind. False: it was refused. */
 static inline bool sentinel_hear(dlocki_sentinel *sentinel, const struct draft *draft,
                                  dlocki_flight flight)

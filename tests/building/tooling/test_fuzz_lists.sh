@@ -6,8 +6,8 @@ cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
 
 replies='dlocki_reply\>|[>.]reply\>|redisReader|dlocki_link_receive|>receive\>|greeting\.bytes'
-scanners='dlocki_(info_value|number|part_next|strip|seek|classify)'
-scanners="$scanners|strstr|sscanf|strto[a-z]+|ato[il]"
+own_scanners='dlocki_(info_value|number|part_next|strip|seek|classify)'
+scanners="$own_scanners|strstr|sscanf|strto[a-z]+|ato[il]"
 sed '/^#/d; s/ .*//' fuzz/parsers.txt fuzz/several_replies.txt fuzz/other_readers.txt \
     >"$work/listed"
 
@@ -22,9 +22,17 @@ absent() {
     done <"$work/listed"
 }
 
+# The library's files that take a reply apart, although no share of them must be reached.
+excused_parsers() {
+    sed -n 's/^\(src[^ ]*\).*/\1/p' fuzz/other_readers.txt |
+        xargs grep -lE "\<$own_scanners\(|(cmp|strstr|strlen)\(.*reply"
+}
+
 # A failed check shows the files in $out.
 unlisted src cli >"$out"
 check 'each file that parses is in fuzz/parsers.txt or another list' [ ! -s "$out" ]
+excused_parsers >"$out"
+check 'fuzz/other_readers.txt has no parser of the library' [ ! -s "$out" ]
 absent >"$out"
 check 'each listed file exists' [ ! -s "$out" ]
 
