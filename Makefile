@@ -49,7 +49,7 @@ ifneq ($(and $(word 2,$(MAKECMDGOALS)),$(filter $(COMMANDS),$(MAKECMDGOALS))),)
 .NOTPARALLEL:
 .PHONY: $(MAKECMDGOALS)
 $(sort $(MAKECMDGOALS)):
-	@$(MAKE) --no-print-directory $@
+	@exec $(MAKE) --no-print-directory $@
 else
 
 # A switch that is 0 is off. The rules and the scripts only ask whether it is empty.

@@ -4,7 +4,7 @@
 # statically where they can be, because $OUT is run elsewhere.
 #
 # Arguments select targets; the default is all. To try it at home:
-#     OUT=build/ossfuzz CC=clang CXX=clang++ LIB_FUZZING_ENGINE=-fsanitize=fuzzer \
+#     OUT=build/ossfuzz CC=clang CXX=clang++ LIB_FUZZING_ENGINE='-fsanitize=fuzzer -no-pie' \
 #     CFLAGS='-g -O1 -fsanitize=fuzzer-no-link,address,undefined' CXXFLAGS=$CFLAGS fuzz/ossfuzz.sh
 
 cd "$(dirname "$0")/.."

@@ -8,7 +8,7 @@ AS_CXX = $(patsubst own,$(CXX),$(subst clang,$(CLANGXX),$(subst gcc,g++,$(call P
     -std=c++$(call PIECE,2)
 CXX_SUITE = $(Q)mkdir -p $(@D)/deps; echo '  CXX  $@'; $(AS_CXX) $(OUR_FLAGS) -Werror \
     -MF $(@D)/deps/$(@F).d $($(call PIECE,3)_FLAGS) -g1 $(HIREDIS_CFLAGS) -o $@ \
-    $(filter %.cc %.o,$^) $(call LIBS_OF,debug,support)
+    $(if $(filter %-asan,$*),$(NO_PIE)) $(filter %.cc %.o,$^) $(call LIBS_OF,debug,support)
 build/cxx/%.o: tests/cxx/implementation.c | deps $(LUA_HEADER)
 	@mkdir -p $(@D); echo '  CC   $@'
 	$(Q)$(AS_C) $(OUR_FLAGS) $($(call PIECE,2)_FLAGS) $(HIREDIS_CFLAGS) -c -o $@ $<
@@ -22,4 +22,4 @@ build/cxx/test_cxx-%: tests/cxx/test_cxx.cc $$(call OBJECTS,debug,support) \
 
 $(call TARGET,test-cxx,$(CXX_SUITES) support gcc=gcc g++=g++ $(NEEDS_clang_rt) $(NEEDS_redis))
 test-cxx:  ## test the C++ layer with gcc and clang, and sanitizers (CXX_VARIANTS)
-	@$(RUNNER) build/cxx/log $^
+	@exec $(RUNNER) build/cxx/log $^

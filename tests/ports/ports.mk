@@ -59,5 +59,5 @@ MATRIX_USES = $(addprefix build/debug/,$(SERVED) $(2) dlock) $(1:%=build/hiredis
 
 $(call TARGET,matrix,$(call MATRIX_USES,$(PARSING),$(NEWEST),$(PORTS)))
 matrix:  ## test other versions and systems (PORTS)
-	@$(FEW_SEEDS) $(call MATRIX_LISTS,$(PARSING),$(NEWEST),$(OLDEST)) \
+	@$(EXEC_AS_GROUP) env $(FEW_SEEDS) $(call MATRIX_LISTS,$(PARSING),$(NEWEST),$(OLDEST)) \
 	    sh tools/matrix.sh run build/matrix $(MATRIX_WAITING) $(PORTS) $(MATRIX_COMPUTING)

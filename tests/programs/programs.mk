@@ -8,7 +8,7 @@ PROGRAMS_asan = $(asan_FLAGS) -g1 -fno-sanitize=function
 PROGRAMS_tsan = $(tsan_FLAGS) -g1
 PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; $(CLANGXX) -std=c++20 $(1) $(OUR_FLAGS) \
     $(PROGRAMS_$(@F)) $(HIREDIS_CFLAGS) -o $@ $(filter %.cc %.o,$^) $(HIREDIS_LIBS) -lpthread \
-    -Wl,--wrap=_ZN11__sanitizer23IsAccessibleMemoryRangeEmm -Wl,--wrap=getaddrinfo
+    $($(@F)_LINKER) -Wl,--wrap=_ZN11__sanitizer23IsAccessibleMemoryRangeEmm -Wl,--wrap=getaddrinfo
 
 # `make check` builds these two copies of the library anyway.
 build/programs/asan: build/check-asan/$(LINKED_LIBRARY)
@@ -28,4 +28,5 @@ build/programs/other/dlock.h: deps
 NEEDS_programs := $(NEEDS_clang_rt) $(NEEDS_redis) g++=g++
 $(call TARGET,test-programs,$(PROGRAMS_TEST) $(NEEDS_programs))
 test-programs:  ## test random whole programs (PROGRAMS_FLAGS, SANITIZER, HEADER)
-	@$(PROGRAMS_TEST) $(PROGRAMS_FLAGS)
+	@exec $(if $(filter tsan,$(SANITIZER)),sh tools/make/fixed_addresses.sh) \
+	    $(PROGRAMS_TEST) $(PROGRAMS_FLAGS)

@@ -16,4 +16,4 @@ $(call TARGET,test-windows,$(WINDOWS) $(addprefix build/debug/,dlock nodes senti
     /usr/lib/wine/wine64-preloader=wine64-preloader \
     python3=python3 $(NEEDS_certificates) $(NEEDS_build_systems))
 test-windows:  ## cross-compile for Windows, and run live tests under Wine
-	@$(RUNNER) build/windows/log tests/windows/wine.sh
+	@exec $(RUNNER) build/windows/log tests/windows/wine.sh

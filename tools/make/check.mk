@@ -96,6 +96,6 @@ build/debug/examples/%.o: override CXX := clang++
 endif
 check: header-is-fresh  ## run everything that CI runs after make test, and show the times
 	@rm -rf build/check-fuzz/corpus
-	@FUZZ_FLAGS='$(CHECK_FUZZ_FLAGS)' \
+	@exec env FUZZ_FLAGS='$(CHECK_FUZZ_FLAGS)' \
 	    $(call MATRIX_LISTS,$(QUICK_PARSING),$(QUICK_NEWEST),$(QUICK_OLDEST)) \
 	    $(RUNNER) build/check --before "build $(CHECK_BEGAN) $$PPID" $(CHECK_QUEUE)

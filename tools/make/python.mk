@@ -18,7 +18,7 @@ PYTHON_SUITES := 'tests/python/test_package.sh build/debug/any' tests/python/tes
 
 $(call TARGET,test-python,build/debug/any $(NEEDS_python_tests))
 test-python:  ## test the Python package, also under ASan
-	@$(RUNNER) build/debug/log $(PYTHON_SUITES)
+	@exec $(RUNNER) build/debug/log $(PYTHON_SUITES)
 
 # pip writes into the folder that it builds, so it gets a copy. Git for Windows checks out a link
 # as a file of text, so the links are replaced with the originals.

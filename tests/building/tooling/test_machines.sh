@@ -104,14 +104,5 @@ stand_in fuzzer '[ -z "$LSAN_OPTIONS" ]'
 run 60 sh fuzz/run.sh "$bin" fuzzer
 check 'elsewhere the check stays on' is "$status" 0
 
-# --- a kernel whose addresses are too random for the sanitizers
-
-stand_in fuzzer 'exit 139'
-run 60 sh fuzz/run.sh "$bin" fuzzer
-check 'a silent crash names the setting' eval 'is "$status" 1 && says vm.mmap_rnd_bits=28'
-stand_in fuzzer 'echo "INFO: Seed: 1"; exit 139'
-run 60 sh fuzz/run.sh "$bin" fuzzer
-check 'a later crash does not' eval 'is "$status" 1 && ! says mmap_rnd_bits'
-
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

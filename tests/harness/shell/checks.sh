@@ -3,6 +3,7 @@
 # what it said and what it left behind.
 
 . tests/harness/shell/load.sh
+. tests/harness/shell/descendants.sh
 . tests/harness/shell/choice.sh
 
 work=$(mktemp -d) || exit 2

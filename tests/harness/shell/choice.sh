@@ -28,38 +28,10 @@ verdict_if_chosen() {
     [ "$this_process" != $$ ] || exit 0
 }
 
-# Prints the processes that this script has started, and those that they have started.
-descendants() {
-    grep -s '^PPid:' /proc/[0-9]*/status | awk -F '[/ \t]+' -v script=$$ '
-        { parent[$3] = $5 }
-        END {
-            for (process in parent) {
-                for (above = parent[process]; above != script && above in parent;) {
-                    above = parent[above]
-                }
-                if (above == script) print process
-            }
-        }'
-}
-
-# They are all stopped first, because one that is still running may start another.
-kill_descendants() {
-    stopped=' ' is_new=yes
-    while [ "$is_new" ]; do
-        is_new=
-        for process in $(descendants); do
-            case $stopped in *" $process "*) continue ;; esac
-            ! kill -s STOP "$process" 2>/dev/null || stopped="$stopped$process " is_new=yes
-        done
-    done
-    # shellcheck disable=SC2086 # words
-    kill -9 $stopped 2>/dev/null
-}
-
 # The script stops in the middle, so it has not yet ended what it runs in the background.
 # Prints the result, and sets `chosen_status`.
 conclude_chosen_check() {
-    kill_descendants
+    kill_descendants KILL
     # shellcheck disable=SC2034 # checks.sh exits with it
     if [ ! -e "$work/chosen-check" ]; then
         echo "DLOCK_TEST: this suite has run no check named '$chosen_check'"

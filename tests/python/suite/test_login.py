@@ -145,7 +145,7 @@ def test_a_copied_mutex_opens_a_named_tls_pipe_only_once(server, tmp_path):
         import copy, subprocess
 
         def with_full_pipe(read):
-            with subprocess.Popen(["cp", "certificate", "pipe"], cwd={str(tmp_path)!r}):
+            with subprocess.Popen(["cp", "certificate", "pipe"], cwd={str(tmp_path)!r}, env={{}}):
                 return read()
 
         mutex = with_full_pipe(lambda: dlock.Locks({url!r}).lock("key"))

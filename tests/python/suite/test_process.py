@@ -6,7 +6,7 @@ import sys
 
 import dlock
 import pytest
-from support import PATIENCE
+from support import PATIENCE, WITHOUT_ASAN
 
 
 @pytest.fixture
@@ -14,7 +14,8 @@ def preload(tmp_path, monkeypatch):
     def preload(name):
         library = tmp_path / "preloaded.so"
         source = os.path.join(os.path.dirname(__file__), name)
-        subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, source], check=True)
+        subprocess.run(["gcc", "-shared", "-fPIC", "-o", library, source], check=True,
+                       env=WITHOUT_ASAN)
         monkeypatch.setenv("LD_PRELOAD", f"{os.environ.get('LD_PRELOAD', '')} {library}")
 
     return preload
