@@ -110,19 +110,36 @@ static inline bool wire_breaks(struct world *world, int fd, const struct lane *l
     return breaks;
 }
 
-/* The server reads what has come. What it answers waits until the library reads. */
+/* Makes this the thread's only error of OpenSSL; 0 = none. */
+static inline void secured_error_restore(unsigned long error)
+{
+    ERR_clear_error();
+    if (error != 0) {
+#ifdef ERR_raise
+        ERR_raise(ERR_GET_LIB(error), ERR_GET_REASON(error));
+#else
+        ERR_put_error(ERR_GET_LIB(error), 0, ERR_GET_REASON(error), __FILE__, __LINE__);
+#endif
+    }
+}
+
+/* The server reads what has come. What it answers waits until the library reads.
+ * Both ends share the thread's errors. If the library is sending an alert, its error must survive,
+ * or OpenSSL would tell it to retry a connection that has failed. */
 static inline void wire_turn(struct world *world, int fd)
 {
     struct wire *wire = wire_at(fd);
     char plain[16384];
     int got;
+    const unsigned long library_error = ERR_peek_error();
+    ERR_clear_error();
     while ((got = SSL_read(wire->tls, plain, sizeof plain)) > 0) {
         assert_int_equal(fake_send(world, fd, plain, (size_t)got), got);
     }
     if (SSL_get_error(wire->tls, got) == SSL_ERROR_SSL) {
         socket_hang_up(world, socket_at(world, fd), true);   /* as it has not read all */
     }
-    ERR_clear_error();
+    secured_error_restore(library_error);
 }
 
 /* What is held becomes a record, behind what the server asks for; false: not now. */
