@@ -3,7 +3,8 @@
 #
 #     sh tests/cli/tools/test_command_maintenance.sh build/debug/dlock
 #
-# It mostly waits, so the set-ups are upgraded at the same time.
+# The steps upgrade the installed server to conda-forge's Redis, whose RDB format is newer. They
+# mostly wait, so the set-ups are upgraded at the same time.
 # shellcheck disable=SC2016,SC2034,SC2154,SC2317 # strings, variables and functions for eval
 set -u
 
@@ -20,6 +21,33 @@ has_written() { until_true 60 replies "$1" aof_rewrite_in_progress:0 info persis
 is_synced() { until_true 60 replies "$1" master_link_status:up info replication; }
 is_busy() { "$dlock" -u "$1" --keep 1 -w 30 -E 3 --lease 5 "$key" true; is $? 3; }
 
+# ------------------------------------------------------------------------------ the newer server
+
+version_of() { ask "$1" info server | grep -E '^(redis|valkey)_version:'; }
+# The file of a server's data begins with REDIS0010, or VALKEY080.
+format_of() { ask "$1" save >/dev/null && head -c 9 "$(home_of "$1")/dump.rdb" | tail -c 3; }
+serve_newer() { DLOCK_TEST_SERVER=$newer serve "$@"; }
+# without_newer REASON: the steps then start the installed server again.
+without_newer() {
+    echo "left out: upgrades to a newer RDB format: $1"
+    newer=${DLOCK_TEST_SERVER-} newer_version=$(version_of "$installed")
+}
+
+serve "$plain" && installed=$url || exit 1
+if newer=$(sh tools/packages/conda.sh redis-server 8.8.0); then
+    serve_newer "$plain" && newer_version=$(version_of "$url") &&
+        newer_format=$(format_of "$url") && installed_format=$(format_of "$installed") || exit 1
+    [ "$newer_format" -gt "$installed_format" ] || without_newer 'the installed server is too new'
+    halt "$url"
+elif which micromamba >/dev/null; then
+    exit 1
+else
+    without_newer 'needs micromamba'
+fi
+# Redis 6.2 allows DEBUG, and does not know this setting.
+allow_debug=$(ask "$installed" config get enable-debug-command | sed -n '1s/..*/& yes/p')
+halt "$installed"
+
 # ----------------------------------------------------------------------------------- the set-ups
 
 # Each function starts its servers, and sets DLOCK_URL and the variables that the page uses.
@@ -29,7 +57,7 @@ one_server() {
 
 # The clients' name for the server is a link to its socket.
 moving() {
-    serve "$plain" && set_up "$url" && NEW=$url && one_server || return
+    serve_newer "$plain" && set_up "$url" && NEW=$url && one_server || return
     OLD_HOST=127.0.0.1 OLD_PORT=${SERVER##*:} DLOCK_URL=unix://$work/name
     ln -s "$(home_of "$SERVER")/socket" "$work/name"
 }
@@ -37,14 +65,14 @@ move_name() {
     "$dlock" -n "late:$key" touch "$work/moving.stolen" || : # the new server would not know of it
     ln -sf "$(home_of "$NEW")/socket" "$work/name"
 }
-stop() { halt "$1" && echo "$1" >>"$work/moving.restarted"; }
+stop() { halt "$1" && echo "$NEW" >>"$work/moving.restarted"; }
 
-sentinel() {
-    limits=$(sed -n 's/^    \(min-replicas-\|repl-\)/\1/p' docs/operations.md)
+# with_sentinels NUMBER-OF-REPLICAS SETTINGS
+with_sentinels() {
     NAME=main REPLICAS='' SENTINELS=''
-    serve "$limits" && set_up "$url" && MASTER=$url old_master=$url || return
-    for _ in 1 2; do
-        serve "$limits
+    serve "$2" && set_up "$url" && MASTER=$url || return
+    for _ in $(seq "$1"); do
+        serve "$2
 replicaof 127.0.0.1 ${MASTER##*:}" && set_up "$url" && is_synced "$url" || return
         REPLICAS="$REPLICAS $url"
     done
@@ -53,32 +81,38 @@ replicaof 127.0.0.1 ${MASTER##*:}" && set_up "$url" && is_synced "$url" || retur
         SENTINELS="${SENTINELS:+$SENTINELS }$url"
     done
     for url in $SENTINELS; do
-        until_true 60 replies "$url" slaves=2,sentinels=3 info sentinel || return
+        until_true 60 replies "$url" "slaves=$1,sentinels=3" info sentinel || return
     done
     DLOCK_URL=redis+sentinel://$(echo "$SENTINELS" | sed 's|redis://||g; s/ /,/g')/$NAME
+}
+sentinel_one_replica() { with_sentinels 1 "$plain"; }
+sentinel_two_replicas() {
+    with_sentinels 2 "$(sed -n 's/^    \(min-replicas-\|repl-\)/\1/p' docs/operations.md)" || return
     "$dlock" doctor >"$work/sentinel.doctor"
     ask "$MASTER" config set repl-diskless-sync-delay 5 >/dev/null
     "$dlock" doctor >"$work/sentinel.delayed"
     ask "$MASTER" config set repl-diskless-sync-delay 0 >/dev/null
 }
 
+# One of the three masters has a second replica.
 cluster() {
-    nodes=
-    for _ in 1 2 3 4 5 6; do
+    nodes='' masters=''
+    for _ in 1 2 3 4 5 6 7; do
         serve "$plain
-cluster-enabled yes" && set_up "$url" || return
+cluster-enabled yes
+$allow_debug" && set_up "$url" || return
         nodes="$nodes ${url#redis://}"
     done
     # shellcheck disable=SC2086 # words
     redis-cli --cluster create $nodes --cluster-replicas 1 --cluster-yes >/dev/null || return
     for node in $nodes; do
-        until_true 60 eval 'is "$(ask "$node" cluster nodes | grep -c slave)" 3' &&
+        until_true 60 eval 'is "$(ask "$node" cluster nodes | grep -c slave)" 4' &&
             until_true 60 replies "$node" cluster_state:ok cluster info || return
     done
-    pairs=
     for node in $nodes; do
         master=$(ask "$node" info replication | sed -n 's/^master_port:\([0-9]*\).*/\1/p')
-        [ -z "$master" ] || { is_synced "$node" && pairs="$pairs $master:${node##*:}"; } || return
+        [ -n "$master" ] || { masters="$masters redis://$node" && continue; }
+        is_synced "$node" && echo "redis://$node" >>"$(home_of "$master")/replicas" || return
     done
     DLOCK_URL=redis+cluster://$(echo "${nodes# }" | tr ' ' ,)
 }
@@ -95,13 +129,36 @@ quorum() {
     sleep $((ABSTAIN_S + 1))
 }
 
+# before_restart URL, after_restart URL: make the worst case certain in the set-up $name.
+before_restart() {
+    # This operator is slow, so the old master has tried to sync from the new one.
+    [ "$name $1" != "sentinel_one_replica ${MASTER-}" ] ||
+        { until_true 60 has_tried_to_sync "$1" && has_written "$1"; }
+}
+has_tried_to_sync() {
+    grep -q "Can't handle RDB format" "$(home_of "$1")/log" ||
+        replies "$1" master_link_status:up info replication
+}
+after_restart() {
+    # A cluster's old master can usually continue without a full sync, but not with another id.
+    [ "$name $1" != "cluster ${REPLICA-}" ] || [ -z "$OTHER_REPLICAS" ] ||
+        { is_synced "$1" && replies "$MASTER" OK debug change-repl-id; }
+}
+# The server is to take seconds for its first AOF, and ignore TERM meanwhile.
+begin_slow_aof() {
+    printf 'config set %s\n' 'appendonly no' 'rdb-key-save-delay 700000' 'appendonly yes' | ask "$1"
+}
+
 # steps HEADING: the page's loops end early if this script has ended.
 steps() (
     sleep() { { [ -d "$work" ] && env sleep "$1"; } || exit; }
     eval "$(documented Maintenance)"
-    for pair in ${pairs:-once}; do
-        [ "$pair" = once ] ||
-            MASTER=redis://127.0.0.1:${pair%:*} REPLICA=redis://127.0.0.1:${pair#*:}
+    for master in ${masters:-once}; do
+        if [ "$master" != once ]; then
+            MASTER=$master
+            REPLICA=$(sed 1q "$(home_of "$master")/replicas")
+            OTHER_REPLICAS=$(sed 1d "$(home_of "$master")/replicas")
+        fi
         eval "$(documented "$1")"
     done
 )
@@ -114,13 +171,14 @@ upgrade() {
     holds "$name.holder" || return
     client "$name.rival" --lease "$lease" -w 600
     restart() {
-        halt "$1" && boot "$1" && echo "$1" >>"$work/$name.restarted"
-        # After its resync, the old master is to take seconds for its new AOF, and ignore TERM.
-        [ "$name $(wc -l <"$work/$name.restarted")" != 'sentinel 5' ] ||
-            ask "$old_master" config set rdb-key-save-delay 700000
+        before_restart "$1"
+        halt "$1" && DLOCK_TEST_SERVER=$newer boot "$1" && echo "$1" >>"$work/$name.restarted"
+        after_restart "$1"
         "$dlock" -n --lease 5 "$key" touch "$work/$name.stolen" || :
     }
+    [ "$name" != one_server ] || begin_slow_aof "$SERVER"
     steps "$2"
+    echo $? >"$work/$name.status"
     is_busy "$DLOCK_URL" && [ ! -e "$work/client.$name.rival" ] && [ ! -e "$work/$name.stolen" ] &&
         : >"$work/$name.excluded"
     leaves "$name.holder" && : >"$work/$name.kept"
@@ -128,8 +186,9 @@ upgrade() {
         [ "$(fence_of "$name.rival")" -gt "$(fence_of "$name.holder")" ] && : >"$work/$name.handed"
 }
 
-for set_up in 'one_server:One server' 'sentinel:A Sentinel set-up' 'cluster:A cluster' \
-    'quorum:A quorum' 'moving:Moving it to another machine'; do
+for set_up in 'one_server:One server' 'sentinel_one_replica:A Sentinel set-up' \
+    'sentinel_two_replicas:A Sentinel set-up' 'cluster:A cluster' 'quorum:A quorum' \
+    'moving:Moving it to another machine'; do
     upgrade "${set_up%:*}" "${set_up#*:}" >"$work/${set_up%:*}.log" 2>&1 &
     echo $! >"$work/${set_up%:*}.pid"
     children="$children $!"
@@ -238,15 +297,22 @@ halt "$url"
 
 # ---------------------------------------------------------------------- the results of the upgrades
 
-for set_up in one_server:1 sentinel:6 cluster:6 quorum:3 moving:1; do
+count_upgraded() {
+    sort -u "$work/$1.restarted" | while read -r server; do
+        ! is "$(version_of "$server")" "$newer_version" || echo "$server"
+    done | wc -l
+}
+
+for set_up in one_server:1 sentinel_one_replica:5 sentinel_two_replicas:6 cluster:7 quorum:3 \
+    moving:1; do
     name=${set_up%:*}
     until_true 240 has_exited "$(cat "$work/$name.pid")"
     children="$children $(for pid in "$work/client.$name".*.pid; do
         has_exited "$(cat "$pid")" || cat "$pid"
     done)"
     tail "$work/$name.log" "$work/client.$name".*.out >"$out" 2>&1
-    check "$name: the steps restart each server" \
-        is "$(sort -u "$work/$name.restarted" | wc -l)" "${set_up#*:}"
+    check "$name: the steps succeed" grep -qsx 0 "$work/$name.status"
+    check "$name: the steps upgrade each server" is "$(count_upgraded "$name")" "${set_up#*:}"
     check "$name: no rival gets the lock" [ -e "$work/$name.excluded" ]
     check "$name: the holder keeps it" [ -e "$work/$name.kept" ]
     check "$name: the waiter gets it afterwards, with a larger fence" [ -e "$work/$name.handed" ]

@@ -51,10 +51,10 @@ pair() {
     serve "$lasting" && old=$url && serve "$lasting
 $1" && new=$url
 }
-# move [LOGIN]
+# move [LOGIN [VARIABLE=VALUE]]
 move() {
     steps 'Moving it to another machine' OLD_HOST=127.0.0.1 OLD_PORT="${old##*:}" \
-        SERVER="redis://${1-}${old#redis://}" NEW="redis://${1-}${new#redis://}"
+        SERVER="redis://${1-}${old#redis://}" NEW="redis://${1-}${new#redis://}" ${2:+"$2"}
 }
 has_sent_failover() { replies "$old" cmdstat_failover info commandstats; }
 
@@ -66,6 +66,17 @@ ask "$new" del data >/dev/null
 move
 check 'a move stops if the users still differ' stops_with 'the users differ'
 check 'replication has not begun then' replies "$new" role:master info
+
+mkdir "$work/no-bash"
+for tool in sh timeout sed grep sleep redis-cli; do
+    ln -s "$(which "$tool")" "$work/no-bash"
+done
+pair ''
+ask "$old" acl setuser app on >/dev/null
+move '' PATH="$work/no-bash"
+check 'a move stops if bash is missing' stops_with 'bash is missing'
+check 'the new server is unchanged then' \
+    eval 'replies "$new" role:master info && not replies "$new" app acl users'
 
 # redis-cli cannot read the line for this user, and still exits with 0.
 pair 'user app on >revoked'
