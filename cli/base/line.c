@@ -14,6 +14,7 @@
 enum { SPARE_COLUMNS = 3, CLEAR_WAIT_US = 100000 };
 
 static bool is_drawn;
+static char shown[LINE_BYTES + 1];   /* empty if the screen may show something else */
 
 size_t line_columns(void)
 {
@@ -81,10 +82,18 @@ static void replace_line(const char *text)
 
 void line_draw(const char *text)
 {
-    if (may_write(0) && reserve_line(F_WRLCK)) {
+    if (!may_write(0) || !reserve_line(F_WRLCK)) {
+        line_forget();
+    } else if (!is_drawn || strcmp(text, shown) != 0) {
         replace_line(text);
+        snprintf(shown, sizeof shown, "%s", text);
         is_drawn = true;
     }
+}
+
+void line_forget(void)
+{
+    shown[0] = '\0';
 }
 
 void line_clear(void)

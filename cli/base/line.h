@@ -14,8 +14,12 @@ bool is_in_background(int fd);
 size_t line_columns(void);
 
 /* Shows an escaped text that fits. Does nothing in a background job, while another dlock uses the
- * terminal's line, or while the terminal accepts no output. */
+ * terminal's line, or while the terminal accepts no output. Nor does it repeat the text that is
+ * shown: a container's log keeps every byte. */
 void line_draw(const char *text);
+
+/* The line may have been overwritten, so the next line_draw() writes even the same text. */
+void line_forget(void);
 
 /* Does nothing if no line is shown. */
 void line_clear(void);

@@ -16,6 +16,7 @@ enum {
     UNSEEN_MS = 1000,    /* a shorter wait shows nothing              */
     TROUBLE_MS = 10200,  /* a wait that gives up after 10 s needs no second message */
     DRAW_MS = 250,
+    REPAIR_MS = 10000,   /* other programs may overwrite a line that never changes */
     LOOK_MS = 1000,
     LAST_LOOK_MS = 1000  /* the most that an optional look adds to a skipped job */
 };
@@ -264,6 +265,10 @@ static bool is_ended(struct signal *signal)
 static bool take_turn(struct waiting *waiting, int64_t until, struct signal *signal)
 {
     until = earlier(until, tell_trouble(waiting));
+    if (clock_ms() >= waiting->repairs_at) {
+        waiting->repairs_at = clock_ms() + REPAIR_MS;
+        line_forget();
+    }
     if (clock_ms() >= waiting->draws_at) {
         waiting->draws_at = clock_ms() + DRAW_MS;
         draw_progress(waiting);

@@ -28,6 +28,7 @@ struct waiting {
     bool is_paused;   /* by a planned failover */
     int64_t began;
     int64_t draws_at;
+    int64_t repairs_at;
     int64_t looks_at;
     int64_t trouble_since;   /* all results since are unreported trouble; 0 = none is       */
     int64_t refused_since;   /* the first refusal since the last accepted login; 0 = none   */

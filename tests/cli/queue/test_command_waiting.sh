@@ -10,6 +10,7 @@ set -u
 dlock=$(realpath "${1:?usage: sh tests/cli/queue/test_command_waiting.sh PROGRAM}")
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/command/command.sh
+. tests/harness/command/later.sh
 
 terminal() { tmux -u -S "$work/tmux" -f /dev/null "$@"; }
 terminal new-session -d -x 80 -y 24 'env --default-signal PS1=: bash --norc --noprofile'
@@ -99,8 +100,23 @@ redis set foreign hunter2 px 600000 >/dev/null
 types '$dlock foreign true'
 check "another program's value is not shown" \
     eval 'shows "held by another program, place 1" && not says hunter2'
+terminal pipe-pane "cat >$work/drawn"
+sleep 1.5
+terminal pipe-pane
+check 'an unchanged line is not drawn again and again' \
+    [ "$(grep -o 'waiting for' "$work/drawn" | wc -l)" -le 1 ]
 redis persist foreign >/dev/null
 check 'a message gets a line of its own' shows '^dlock: foreign has no expiry'
+check 'the same line returns after the message' shows 'held by another program'
+interrupt
+
+redis pexpire foreign 600000 >/dev/null
+types "$later foreign true"
+shows 'another program'
+printf '\r\033[Kother text\n' >"$(terminal display-message -p '#{pane_tty}')"
+shows 'other text'
+passes 10
+check 'a line that another program has overwritten returns' shows 'another program'
 interrupt
 
 echo "$passed passed, $failed failed"
