@@ -132,6 +132,7 @@ static void reap_own_children(struct watch *watch)
         relay_reaped(&watch->relay, child, status);
         if (child == watch->guard.descendants.command) {
             watch->wait_status = status;
+            watch->relay.is_waived = watch->spares_workers;   /* the workers get TERM later */
             send_news(watch, NEWS_EXITED, status);
         }
     }
@@ -216,6 +217,32 @@ static struct some find_leftovers(struct watch *watch, bool are_to_be_ended)
     }
 }
 
+/* A start script dies of TERM at once, but the sender may not have reached the workers yet, or even
+ * dlock. So the witness gets a moment, unless the job must end now. */
+static void gather_terms(struct watch *watch)
+{
+    struct relay *relay = &watch->relay;
+    bool is_unrelayed = watch->guard.orders.interrupted_by == SIGTERM && !watch->got_term;
+    if (relay->due_at == 0 && !is_unrelayed) {
+        return;
+    }
+
+    int64_t until = relay->due_at != 0 ? relay->due_at : clock_ms() + RELAY_GATHER_MS;
+    while (relay->witness != 0 && clock_ms() < earlier(until, end_due(watch))) {
+        wait_for_events(watch, earlier(until, end_due(watch)));
+    }
+    relay_flush(relay);
+}
+
+/* Under --drain, after the command's exit: what it has left gets a moment to exit by itself. True:
+ * some processes are still running. */
+static bool await_drained_leftovers(struct watch *watch)
+{
+    gather_terms(watch);
+    relay_flush(&watch->relay);   /* the witness is not a worker */
+    return find_leftovers(watch, true).count > 0;
+}
+
 /* Under --drain, after the command's exit: a signal that has cut the job short, although dlock does
  * not count it; or 0. dlock never sees a TERM that only the guard got. And it does not count a
  * signal that seems to be ignored, but the command may have handled it and left workers behind. */
@@ -232,8 +259,7 @@ static int uncounted_signal(struct watch *watch)
         return 0;
     }
 
-    relay_flush(&watch->relay);   /* the witness is not a worker */
-    bool has_workers = find_leftovers(watch, true).count > 0;
+    bool has_workers = await_drained_leftovers(watch);
     if (watch->got_term) {   /* that may be why they have exited */
         return SIGTERM;
     }
@@ -244,10 +270,18 @@ static int uncounted_signal(struct watch *watch)
 static bool judge_exit(struct watch *watch)
 {
     struct orders *orders = &watch->guard.orders;
+    bool is_drained = orders->drained_by != 0 || (watch->settings.drains && watch->got_term);
+    bool is_cut_short = orders->interrupted_by != 0 || watch->got_term;
+
     int uncounted = uncounted_signal(watch);
     if (uncounted != 0) {
         orders->interrupted_by = uncounted;
         send_news(watch, NEWS_CUT_SHORT, uncounted);
+    }
+
+    /* Only now, so that dlock knows the verdict even if the guard is killed during this wait. */
+    if (is_drained && is_cut_short) {
+        (void)await_drained_leftovers(watch);
     }
 
     return orders->interrupted_by != 0 || orders->drained_by != 0 || watch->got_term ||
@@ -281,23 +315,6 @@ static bool watch_command(struct watch *watch)
         kill(getppid(), SIGCONT);   /* after Ctrl-Z it could not release the lock */
     }
     return true;
-}
-
-/* A start script dies of TERM at once, but the sender may not have reached the workers yet, or even
- * dlock. So the witness gets a moment, unless the job must end now. */
-static void gather_terms(struct watch *watch)
-{
-    struct relay *relay = &watch->relay;
-    bool is_unrelayed = watch->guard.orders.interrupted_by == SIGTERM && !watch->got_term;
-    if (relay->due_at == 0 && !is_unrelayed) {
-        return;
-    }
-
-    int64_t until = relay->due_at != 0 ? relay->due_at : clock_ms() + RELAY_GATHER_MS;
-    while (relay->witness != 0 && clock_ms() < earlier(until, end_due(watch))) {
-        wait_for_events(watch, earlier(until, end_due(watch)));
-    }
-    relay_flush(relay);
 }
 
 /* TERM, the grace period, KILL. False: some descendants have survived. */

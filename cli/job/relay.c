@@ -60,12 +60,14 @@ void relay_request(struct relay *relay)
     if (relay->due_at == 0 &&
         (relay->witnessed_at == 0 || now > relay->witnessed_at + WITNESSED_MS)) {
         relay->due_at = now + RELAY_GATHER_MS;
+        relay->is_waived = false;
     }
 }
 
 static bool is_term_owed(const struct relay *relay)
 {
-    return relay->due_at != 0 && relay->witnessed_at < relay->due_at - RELAY_GATHER_MS;
+    return relay->due_at != 0 && !relay->is_waived &&
+           relay->witnessed_at < relay->due_at - RELAY_GATHER_MS;
 }
 
 void relay_flush(struct relay *relay)

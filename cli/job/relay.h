@@ -8,6 +8,7 @@
 #ifndef RELAY_H
 #define RELAY_H
 
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -18,6 +19,7 @@ struct relay {
     pid_t group;
     pid_t witness;          /* 0 = none                                   */
     int64_t due_at;         /* when a requested TERM is to be passed on   */
+    bool is_waived;         /* that TERM is no longer to be passed on     */
     int64_t witnessed_at;   /* when TERM ended the witness                */
     int64_t delivered_at;   /* when the group last got TERM, from anyone  */
 };

@@ -11,6 +11,7 @@
 #include "cli/job/grace.h"
 #include "cli/job/guard.h"
 #include "cli/job/listener.h"
+#include "cli/system/system.h"
 #include "cli/system/terminal.h"
 
 #include <errno.h>
@@ -21,6 +22,9 @@
 #include <unistd.h>
 
 enum { COPY_MS = 100 };
+
+/* How long a handler of TSTP, TTIN or TTOU may take to stop its process with another signal. */
+enum { HANDLER_MS = 1000 };
 
 struct run {
     struct holder holder;
@@ -37,6 +41,8 @@ struct run {
     int64_t unserved_since;   /* see wait_for_terminal(); 0 = the command is not waiting */
     pid_t command;         /* the process, and its group                                 */
     int stop_signal;       /* has stopped the command, and is not handled yet            */
+    int drained_stop;      /* TSTP, TTIN or TTOU that only the command has got; 0 = none */
+    int64_t drained_stop_at;
     bool stopped;          /* stays true until we know whether the lock is still held    */
     bool ending;           /* the guard ends the command, because of the lock or a limit */
     int typed;             /* INT or QUIT from the terminal; dlock's whole group has it  */
@@ -315,7 +321,7 @@ static void let_command_go_on(struct run *run)
         lend_terminal(run);
     }
     kill(-run->command, SIGCONT);
-    run->stop_signal = 0;
+    run->stop_signal = run->drained_stop = 0;
     run->guard.orders.continues++;
     guard_send_orders(&run->guard);
 }
@@ -371,6 +377,17 @@ static void wait_for_terminal(struct run *run)
     }
 }
 
+/* If a signal that --drain has kept from the workers has stopped the command, it was meant to stop
+ * the job. */
+static void stop_workers(struct run *run, int number)
+{
+    bool may_be_from_handler = clock_ms() < run->drained_stop_at + HANDLER_MS;
+    if (run->drained_stop != 0 && (number == run->drained_stop || may_be_from_handler)) {
+        kill(-run->command, run->drained_stop);
+    }
+    run->drained_stop = 0;
+}
+
 /* The command has stopped. dlock stops too, so that the shell sees a stopped job. */
 static void stop(struct run *run, int number)
 {
@@ -380,6 +397,7 @@ static void stop(struct run *run, int number)
         let_command_go_on(run);
         return;
     }
+    stop_workers(run, number);
     if (number == SIGSTOP && !had_terminal) {
         return;   /* only the command was stopped, not the job: keep renewing the lock */
     }
@@ -454,6 +472,40 @@ static pid_t aim_request(struct run *run, const struct signal *signal)
     return orders->finished ? -run->command : run->command;
 }
 
+/* Does this TSTP, TTIN or TTOU go to the command alone? A service may use it for another purpose,
+ * and its workers would then stay stopped. */
+static bool is_drained_stop(const struct run *run, const struct signal *signal)
+{
+    bool may_be_from_terminal =
+        signal->origin != FROM_PROCESS || (run->terminal >= 0 && !system_knows_origins());
+    bool is_job_ending = run->guard.orders.finished || is_being_ended(run);
+    return run->holder.settings->drains && !may_be_from_terminal && !is_job_ending;
+}
+
+/* A shell or another dlock that needs the terminal sends its own group TTIN or TTOU. */
+static bool is_from_own_group(const struct signal *signal)
+{
+    return signal->sender > 0 && getpgid(signal->sender) == getpgrp();
+}
+
+static void pass_stop_on(struct run *run, const struct signal *signal)
+{
+    bool spares_workers = is_drained_stop(run, signal);
+    bool asks_for_terminal =
+        signal->number != SIGTSTP && (!spares_workers || is_from_own_group(signal));
+
+    /* Another program in dlock's group needs the terminal. */
+    if (asks_for_terminal && terminal_is_of(run->terminal, run->command)) {
+        terminal_give(run->terminal, getpgrp());
+        signal_take(0, SIGCONT);
+        return;
+    }
+
+    run->drained_stop = spares_workers ? signal->number : 0;
+    run->drained_stop_at = clock_ms();
+    kill(spares_workers ? run->command : -run->command, signal->number);
+}
+
 static void pass_on(struct run *run, const struct signal *signal)
 {
     int number = signal->number;
@@ -472,15 +524,10 @@ static void pass_on(struct run *run, const struct signal *signal)
     case SIGCONT:
         go_on(run);
         break;
+    case SIGTSTP:
     case SIGTTIN:
     case SIGTTOU:
-        /* Another program in dlock's group needs the terminal. */
-        if (terminal_is_of(run->terminal, run->command)) {
-            terminal_give(run->terminal, getpgrp());
-            signal_take(0, SIGCONT);
-            break;
-        }
-        kill(-run->command, number);
+        pass_stop_on(run, signal);
         break;
     case SIGTERM:
         /* The guard passes TERM on after a moment (relay.h). A stopped job must get it before it
@@ -492,7 +539,6 @@ static void pass_on(struct run *run, const struct signal *signal)
     case SIGQUIT:
         kill(target, number);
         break;
-    case SIGTSTP:
     case SIGWINCH:
         kill(-run->command, number);
         break;

@@ -95,6 +95,11 @@ enum origin system_origin(int number, int code, pid_t sender)
     return code == SI_KERNEL ? FROM_KERNEL : FROM_PROCESS;
 }
 
+bool system_knows_origins(void)
+{
+    return true;
+}
+
 /* -1: a sandbox forbids the timer. */
 static int open_timer(int64_t until)
 {
@@ -173,6 +178,11 @@ enum origin system_origin(int number, int code, pid_t sender)
         close(terminal);
     }
     return is_typed ? FROM_KERNEL : FROM_PROCESS;
+}
+
+bool system_knows_origins(void)
+{
+    return false;
 }
 
 /* On macOS poll() does not work for /dev/tty and /dev/null. A descriptor that is too high for

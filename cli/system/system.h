@@ -34,6 +34,9 @@ uint64_t system_pid_namespace(void);
 /* Who sent a signal, from the fields of its siginfo_t. */
 enum origin system_origin(int number, int code, pid_t sender);
 
+/* False: system_origin() takes the terminal's TSTP, TTIN and TTOU for those of a process. */
+bool system_knows_origins(void);
+
 /* Sleeps until one of the descriptors is readable, or until that time on clock_ms(), even if the
  * host is suspended meanwhile. It may return early. Descriptors of -1 are ignored. */
 enum { SYSTEM_WAIT_FDS = 3 };

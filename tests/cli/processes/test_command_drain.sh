@@ -61,6 +61,106 @@ until_true 20 says ready
 end TERM
 check 'dlock does not claim a worker that the command has stopped' not says dlock:
 
+# ---------------------------------------------------------------------------- TSTP, TTIN and TTOU
+
+# as_job ON_STOP [OPTION...]: in its own process group, as under a shell with job control.
+as_job() {
+    on_stop=$1
+    shift
+    serves ON_STOP="$on_stop" python3 -c 'import os, sys
+os.setpgid(0, 0)
+os.execv(sys.argv[1], sys.argv[1:])' "$dlock" --lease 600 --grace 300 "$@"
+}
+for signal in TSTP TTIN TTOU; do
+    as_job note --drain
+    check "$signal reaches only the command" tells $signal
+    stops
+
+    as_job note
+    kill -s $signal "$running"
+    check "without --drain, $signal reaches the worker" gets worker $signal
+    stops
+
+    as_job default --drain
+    kill -s $signal "$running"
+    check "if $signal stops the command, the whole job stops" \
+        eval 'worker_stops && until_true 20 is_stopped "$running"'
+    kill -s CONT "$running"
+    check "CONT after $signal continues the worker" worker_is_spared
+    stops
+done
+
+as_job STOP --drain
+kill -s TSTP "$running"
+check 'the worker also stops if a handler of TSTP stops the command' worker_stops
+kill -s CONT "$running"
+stops
+
+serves ON_STOP=note "$later" --drain --lease 3000
+tells TTIN
+passes 60
+kill -s STOP "$(process_of service)"
+until_true 20 is_stopped "$(process_of service)" && sleep 0.3
+check 'a much later STOP for the command spares the worker' worker_is_spared
+kill -s CONT "$running"
+stops
+
+as_job note --drain
+tells TERM
+quits service
+gets worker TERM
+kill -s TSTP "$running"
+check "after the command's exit, TSTP reaches the worker" gets worker 'TERM TSTP'
+stops
+
+as_job note --drain
+"$dlock" break "$key"
+gets worker TERM
+kill -s TSTP "$running"
+check 'so it does after the lock is lost' gets worker 'TERM TSTP'
+stops
+
+# ---------------------------------------------------------------------- what the command leaves
+
+# Both note the time: the command before it exits, and its filter when it gets TERM.
+cat >"$work/filtered" <<'END'
+cd "$TMPDIR" || exit
+(
+    trap 'date +%s%N >ended; exit' TERM
+    echo ready >&2
+    while [ -d "$TMPDIR" ]; do sleep 0.05; done
+) &
+trap "date +%s%N >exited; $1" INT TERM
+echo $$ >pid
+wait
+END
+filters() {
+    start env --default-signal "$dlock" --drain filtered$homes sh "$work/filtered" "$1"
+    until_true 20 eval 'says ready && [ -s "$home/pid" ]'
+}
+had_time() { ends && [ $(($(cat "$home/ended") - $(cat "$home/exited"))) -gt 490000000 ]; }
+
+for signal in INT TERM; do
+    filters exit
+    kill -s $signal "$running"
+    check "after $signal, a filter gets half a second" had_time
+done
+filters 'trap - TERM; kill $$'
+kill "$running"
+check 'also if the command dies of that TERM' had_time
+filters exit
+kill "$(guard)"
+check 'also after a TERM that only the guard got' had_time
+
+# The guard continues when the command has exited, so it has not passed its TERM on yet.
+filters exit
+guard=$(guard)
+kill -s STOP "$running" "$guard"
+kill "$guard" "$(cat "$home/pid")"
+until_true 20 has_exited "$(cat "$home/pid")"
+kill -s CONT "$running" "$guard"
+check 'also if the sender has signalled the command too' had_time
+
 # ------------------------------------------------------------------- what reaches every process
 
 drains

@@ -211,6 +211,9 @@ locks 'echo "<$($dlock $key head -n 1)>"\n'
 keys 'typed\n'
 check 'a command in $(...) can read the terminal' shows '^<typed>$'
 
+parent_of() { cut -d ' ' -f 4 "/proc/$1/stat"; }
+dlock_of_service() { parent_of "$(parent_of "$(process_of service)")"; }
+has_terminal() { awk '{ exit $5 != $8 }' "/proc/$(process_of "$1")/stat"; }
 # drains [REST-OF-THE-LINE]
 drains() {
     fresh_home
@@ -230,6 +233,34 @@ keys 'kill %%%%\n'
 check '--drain: a stopped job continues, and only the command gets TERM' \
     eval 'gets service TERM && worker_is_spared'
 check '--drain: its worker is ended before the release' worker_is_ended
+
+keys 'export ON_STOP=note\n'
+drains '| cat'
+keys '\032'
+check '--drain: Ctrl-Z reaches the worker in a pipeline' gets worker TSTP
+kill -s CONT -- "-$(cut -d ' ' -f 5 "/proc/$(dlock_of_service)/stat")"
+both_quit
+drains
+kill -s TTIN "$(dlock_of_service)"
+check '--drain: TTIN from a process reaches a command that has the terminal' \
+    eval 'gets service TTIN && worker_is_spared && has_terminal service'
+both_quit
+
+# The script asks for the terminal in the way of a second dlock in its group.
+cat >"$work/asks-back" <<'END'
+trap : TTIN
+env --default-signal "$dlock" --drain "$key" python3 "$1" </dev/tty &
+until [ -e "$TMPDIR/ask" ]; do sleep 0.05; done
+kill -s TTIN $!
+wait
+END
+fresh_home
+locks "TMPDIR=$home sh \$work/asks-back $service\n"
+has_started && has_terminal service && : >"$home/ask"
+check "--drain: TTIN from dlock's own group still returns the terminal" \
+    eval '[ -e "$home/ask" ] && until_true 20 not has_terminal service && got service ""'
+both_quit
+keys 'unset ON_STOP\n'
 
 # What ignores TERM would go on if somebody let it.
 for case in 'the job is stopped for longer than the lease' \

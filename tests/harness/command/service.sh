@@ -25,6 +25,9 @@ is_spared() {
 }
 worker_is_spared() { is_spared "$(process_of worker)"; }
 
+is_stopped() { grep -qs '^State:.T' "/proc/$1/status"; }
+worker_stops() { until_true 20 is_stopped "$(process_of worker)"; }
+
 # quits NAME [STATUS]
 quits() { echo "${2:-0}" >"$home/$1.exit"; }
 both_quit() { quits worker && quits service; }
