@@ -74,7 +74,7 @@ until_true 20 says works
 end KILL
 check 'job killed: its command ends' eval 'says works && until_true 20 no_process'
 
-run 600 sh tests/cli/processes/test_command_terminal.sh "$dlock"
+run 600 env PORTABLE_ONLY=1 sh tests/cli/processes/test_command_terminal.sh "$dlock"
 check 'passes the tests at a terminal' is "$status" 0
 
 echo "$passed passed, $failed failed"

@@ -4,7 +4,7 @@
 #     sh tests/cli/processes/test_command_terminal.sh build/debug/dlock
 #
 # A quarter of a minute. Needs script, redis-server, redis-cli, bash and /proc; uses a server
-# of its own only.
+# of its own only. Set PORTABLE_ONLY=1 for a program that was built with that macro.
 # shellcheck disable=SC2016 # much in here is for the shells that it starts
 set -u
 
@@ -242,8 +242,13 @@ kill -s CONT -- "-$(cut -d ' ' -f 5 "/proc/$(dlock_of_service)/stat")"
 both_quit
 drains
 kill -s TTIN "$(dlock_of_service)"
-check '--drain: TTIN from a process reaches a command that has the terminal' \
-    eval 'gets service TTIN && worker_is_spared && has_terminal service'
+if [ -z "${PORTABLE_ONLY-}" ]; then
+    check '--drain: TTIN from a process reaches a command that has the terminal' \
+        eval 'gets service TTIN && worker_is_spared && has_terminal service'
+else
+    check '--drain: TTIN of unknown origin returns the terminal' \
+        until_true 20 not has_terminal service
+fi
 both_quit
 
 # The script asks for the terminal in the way of a second dlock in its group.
