@@ -327,6 +327,19 @@ static void status_check(const struct report *report)
     FUZZ_CHECK(report->began && least <= report->worst && report->worst <= most);
 }
 
+/* A cluster's master with two replicas, whose host is in the section "@member". */
+static void members_try(struct report *report, const char *how)
+{
+    struct replica members[2] = {
+        {.port = 1, .can_take_over = strstr(how, "candidate") != NULL},
+        {.port = 2, .has_failed = strstr(how, "failed") != NULL},
+    };
+    (void)world_section("member", members[0].host.text, sizeof members[0].host.text);
+    members[1].host = members[0].host;
+    report->known_replicas = 2;
+    check_cluster_master(report, members);
+}
+
 /* `how` is the first line: its words choose the format and the set-up. */
 static void doctor_try(const char *how)
 {
@@ -344,7 +357,11 @@ static void doctor_try(const char *how)
         check_rights(&report, "key", WORKS_ALL);
     }
     fuzz_watch(&report, 1, sizeof report, report_members);
-    check_server(&report);
+    if (strstr(how, "members") != NULL) {
+        members_try(&report, how);
+    } else {
+        check_server(&report);
+    }
     fuzz_unwatch(&report, sizeof report);
     info_check(&report.server, "role");
     info_check(&report.server, "maxmemory");

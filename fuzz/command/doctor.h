@@ -15,6 +15,7 @@ struct patient {
         const char *words;
     } findings[16];
     bool is_old;   /* its scripts ignore min-replicas-to-write */
+    bool is_node;  /* of a cluster, so the addresses in its INFO are not visited */
     int replicas;
 };
 
@@ -58,6 +59,7 @@ static inline void patient_version(struct patient *patient)
     const int role = dice(3);
     draft_add(&patient->info, "role:%s\r\ncluster_enabled:%d\r\n",
               role == LEVEL_PROBLEM ? "slave" : "master", role == LEVEL_WARNING);
+    patient->is_node = role == LEVEL_WARNING;
     patient_expect(patient, "role", role, "");
 }
 
@@ -182,8 +184,8 @@ static inline void patient_replica(struct patient *patient)
 
     patient_expect(patient, "clock", LEVEL_WARNING, "one clock is wrong");
     patient_expect(patient, "replica lag", warning_if(lag == 3), port == 1 ? " h.1:1: " : "");
-    patient_expect(patient, "replica time", LEVEL_WARNING,
-                   port == 1 || port == 65535 ? "clock is +" : "no valid address");
+    patient_expect(patient, "replica time", patient->is_node ? NO_FINDING : LEVEL_WARNING,
+                   port == 1 || port == 65535 ? "clock is +" : "No valid address");
 }
 
 static inline bool has_finding(const char *output, const char *subject, int level,
