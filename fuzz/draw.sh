@@ -36,7 +36,7 @@ seconds=$(fuzz_seconds) || exit 2
 targets=${FUZZ_TARGETS:-$(ls "$here/fuzz/corpus")}
 build=build/check-fuzz
 work=$(mktemp -d) || exit 1
-trap 'rm -rf "$work"' EXIT
+trap 'trap "" INT TERM HUP; rm -rf "$work"' EXIT # TERM may come twice
 trap 'exit 130' INT TERM HUP
 # Names in a report take longer than most searches.
 export ASAN_OPTIONS=symbolize=0 UBSAN_OPTIONS=symbolize=0

@@ -19,7 +19,7 @@ if [ "$1" = --help ]; then
 fi
 FUZZ_SECONDS=$(fuzz_seconds) || exit 2
 work=$(mktemp -d) || exit 1
-trap 'rm -rf "$work"' EXIT
+trap 'trap "" INT TERM HUP; rm -rf "$work"' EXIT # TERM may come twice
 trap 'exit 130' INT TERM HUP
 build=build/check-fuzz
 # Names in a report take longer than most searches.

@@ -58,7 +58,7 @@ work=$(mktemp -d) || exit 2
 running=
 # shellcheck disable=SC2086 # words
 trap '[ -z "$running" ] || kill $running 2>/dev/null; wait; exit 130' INT TERM HUP
-trap 'rm -rf "$work"' EXIT
+trap 'trap "" INT TERM HUP; rm -rf "$work"' EXIT # TERM may come twice
 
 # mutants DIRECTORY MODE NAMES: see lists.awk.
 mutants() (

@@ -9,19 +9,13 @@
 # shellcheck source=tests/harness/shell/descendants.sh
 . "$(dirname "$0")/../../tests/harness/shell/descendants.sh"
 
-# Without /proc, only the command is known.
-end() {
-    trap '' INT TERM
-    if [ -d /proc/self ]; then kill_descendants TERM; else kill $!; fi
-    wait
-    exit 143
-}
-trap end INT TERM
-
 # A command in the background ignores the terminal's keys, unless a recent GNU env undoes that.
-if env --default-signal=INT true 2>/dev/null; then
-    set -- env --default-signal=INT,QUIT "$@"
-    trap 'wait; exit 130' INT
-fi
-"$@" &
+{ [ -d /proc/self ] && env --default-signal=INT true 2>/dev/null; } || exec "$@"
+
+trap 'trap "" INT TERM; kill_descendants TERM; wait; exit 143' TERM
+trap 'wait; exit 130' INT
+
+# It also loses its standard input, unless that comes from another descriptor.
+if (exec 9<&0) 2>/dev/null; then exec 9<&0; else exec 9</dev/null; fi
+env --default-signal=INT,QUIT "$@" <&9 9<&- &
 wait $!
