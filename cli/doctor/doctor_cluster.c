@@ -158,11 +158,10 @@ static bool locate(struct node *node, const dlock_factory *map)
 static struct replica describe_replica(struct node *node, const struct node *master,
                                        const dlock_factory *map)
 {
-    bool is_mapped = locate(node, map);
-    bool goes_by_name = !is_mapped && strcmp(master->host, master->name) == 0;
+    bool goes_by_name = !locate(node, map) && strcmp(master->host, master->name) == 0;
 
     struct replica replica = {.port = node->port,
-                              .has_failed = node->has_failed && !is_mapped,
+                              .has_failed = node->has_failed,
                               .can_take_over = !node->refuses_failover};
     snprintf(replica.host.text, sizeof replica.host.text, "%s",
              goes_by_name ? node->name : node->host);

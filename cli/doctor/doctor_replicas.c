@@ -55,7 +55,7 @@ static const char *open_replica(const struct report *report, const char *host, l
                                 struct server *replica)
 {
     if (!is_address(host, port)) {
-        return "No valid address is known for this replica.";
+        return "This replica announces no valid address.";
     }
 
     dlock_config config = report->config;
@@ -155,6 +155,7 @@ static enum verdict check_as_master(struct report *report, const struct replica 
         failure != NULL && server->factory != NULL && dlocki_tool_refuses_login(server->factory);
     bool has_no_priority = strcmp(server_info(server, "slave_priority").text, "0") == 0;
     bool has_no_link = strcmp(server_info(server, "master_link_status").text, "down") == 0;
+    enum verdict verdict = has_no_link ? REPLICA_IS_DOWN : REPLICA_STANDS_BY;
 
     if (refuses_login) {
         return judge_refusal(report, replica, failure);
@@ -162,7 +163,7 @@ static enum verdict check_as_master(struct report *report, const struct replica 
     if (failure != NULL) {
         say_unchecked(report, WORKS_ALL, "settings",
                       "make sure that it has the master's settings and users");
-        return REPLICA_STANDS_BY;
+        return verdict;
     }
     if (has_no_priority && !is_cluster_member(server)) {
         say(report, LEVEL_OK, "role", "replica-priority 0 keeps it from becoming the master");
@@ -172,7 +173,7 @@ static enum verdict check_as_master(struct report *report, const struct replica 
     check_replica_rights(report);
     check_replica_settings(report, connected);
     check_own_replicas(report);
-    return has_no_link ? REPLICA_IS_DOWN : REPLICA_STANDS_BY;
+    return verdict;
 }
 
 static enum verdict check_replica(struct report *report, const struct replica *replica,
@@ -223,6 +224,16 @@ static int check_lags(struct report *report)
     return listed;
 }
 
+static int count_online(const struct report *report)
+{
+    int online = 0;
+    struct value line;
+    for (int i = 0; find_line(report, i, &line); i++) {
+        online += strcmp(list_field(line.text, "state").text, "online") == 0;
+    }
+    return online;
+}
+
 static void check_listed_replicas(struct report *report, long long connected)
 {
     int verdicts[REPLICA_VERDICTS] = {0};
@@ -237,7 +248,7 @@ static void check_listed_replicas(struct report *report, long long connected)
         char why[80];
         snprintf(why, sizeof why, "INFO has the addresses of %d of %lld", listed, connected);
         say_unchecked_replicas(report, WORKS_ALL, why);
-    } else if (report->has_sentinels && report->known_replicas <= connected) {
+    } else if (report->has_sentinels) {
         check_refusals(report, verdicts);
     }
 }
@@ -278,8 +289,10 @@ void check_cluster_master(struct report *report, const struct replica *members)
     }
     check_refusals(report, verdicts);
 
+    /* A member has no link during its first sync either, and INFO then shows it as not online. */
     int down = verdicts[REPLICA_IS_DOWN];
-    bool has_hidden_a_member = down > 0 && connected >= report->known_replicas;
+    bool has_hidden_a_member = down > 0 && count_online(report) >= report->known_replicas;
+    report->unchecked_later |= down > 0 ? WORKS_ALL : 0;
     if (has_hidden_a_member) {
         (void)warn_of_absent_replicas(report, report->known_replicas - down);
     }

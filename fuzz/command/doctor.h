@@ -185,7 +185,7 @@ static inline void patient_replica(struct patient *patient)
     patient_expect(patient, "clock", LEVEL_WARNING, "one clock is wrong");
     patient_expect(patient, "replica lag", warning_if(lag == 3), port == 1 ? " h.1:1: " : "");
     patient_expect(patient, "replica time", patient->is_node ? NO_FINDING : LEVEL_WARNING,
-                   port == 1 || port == 65535 ? "clock is +" : "No valid address");
+                   port == 1 || port == 65535 ? "clock is +" : "no valid address");
 }
 
 static inline bool has_finding(const char *output, const char *subject, int level,

@@ -133,16 +133,19 @@ until_true 60 replies "$master" connected_slaves:1 info replication
 doctor
 check 'that backup does not hide a member without a link' finds warning 'replicas .*1 of 1 not'
 
-# A node counts as failed only after a second master has reported it.
-serve "$clustered
-cluster-node-timeout 2000"
-ask "$url" cluster meet 127.0.0.1 "${master##*:}" >/dev/null
-until_true 60 replies "$url" "^$(cat "$(home_of "$member")/id") .*slave" cluster nodes
+# Without its data, the member does not even have its master's history.
+halt "$member" KILL
+rm -r "$(home_of "$member")/appendonlydir" "$(home_of "$member")/dump.rdb"
+printf '%s\n' 'masteruser nobody' 'masterauth wrong' >>"$(home_of "$member")/conf"
+boot "$member"
+master_lists "$member" 'slave '
+doctor
+check 'that backup does not hide an empty member' finds warning 'replicas .*1 of 1 not'
 
 halt "$member" KILL
 doctor
 check 'a member has just died: only the master is vouched for' says "$only_master"
-master_lists "$member" 'slave,fail[ ,]'
+master_lists "$member" slave,fail
 doctor
 check 'that backup does not hide a member that is down' finds warning 'replicas .*1 of 1 not'
 check 'the address of a failed member is not tried' not on_replica "$member" warning settings

@@ -380,7 +380,7 @@ until_true 60 replies "$sentinel" slaves=2 info sentinel
 halt "$second" KILL
 until_true 60 replies "$master" connected_slaves:1 info replication
 doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
-check 'the other replica is down: the first may still be a backup' is "$status" 1
+check 'the replica that has the user is down: a problem' is "$status" 2
 ask "$sentinel" sentinel reset m >/dev/null
 until_true 60 replies "$sentinel" slaves=1 info sentinel
 
