@@ -34,6 +34,7 @@ struct watch {
     struct some detached;
     struct some killed;
     enum kill_cause kill_cause;
+    int64_t lingered_ms;   /* what the leftovers of a drained command have got to exit */
     int wait_status;      /* of the command; -1 = not known                      */
     bool is_parent;       /* of the command                                      */
     int64_t pause_ms;     /* between two scans                                   */
@@ -281,7 +282,9 @@ static bool judge_exit(struct watch *watch)
 
     /* Only now, so that dlock knows the verdict even if the guard is killed during this wait. */
     if (is_drained && is_cut_short) {
+        int64_t began = clock_ms();
         (void)await_drained_leftovers(watch);
+        watch->lingered_ms = clock_ms() - began;
     }
 
     return orders->interrupted_by != 0 || orders->drained_by != 0 || watch->got_term ||
@@ -329,7 +332,8 @@ static bool end_descendants(struct watch *watch)
     struct deadline due = kill_due(watch, began);
     if (began < due.at || due.cause == KILL_AFTER_GRACE) {   /* --grace 0 sends TERM too */
         int64_t last_term = watch->relay.delivered_at;
-        descendants_terminate(all, last_term != 0 && began < last_term + grace_ms);
+        bool is_recent = began - watch->lingered_ms < last_term + grace_ms;
+        descendants_terminate(all, last_term != 0 && is_recent);
     }
 
     /* If dlock and the guard both die from now on, a second TERM would not end the job. */

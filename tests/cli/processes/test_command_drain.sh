@@ -152,6 +152,29 @@ filters exit
 kill "$(guard)"
 check 'also after a TERM that only the guard got' had_time
 
+# If the machine stalls for longer than the grace period, a second TERM is right. So it is retried.
+cat >"$work/counting" <<'END'
+cd "$TMPDIR" || exit
+(
+    trap 'echo TERM >>terms' TERM
+    echo ready >&2
+    while [ -d "$TMPDIR" ]; do sleep 0.05; done
+) &
+echo $$ >pid
+wait
+END
+gets_one_term() {
+    for _ in 1 2 3 4 5 6; do
+        start "$dlock" --drain --grace 0.5 counting$homes sh "$work/counting"
+        until_true 20 eval 'says ready && [ -s "$home/pid" ]'
+        kill -s TERM "$running" "-$(cat "$home/pid")"
+        ends
+        ! is "$(cat "$home/terms")" TERM || return 0
+    done
+    return 1
+}
+check 'that half second causes no second TERM' gets_one_term
+
 # The guard continues when the command has exited, so it has not passed its TERM on yet.
 filters exit
 guard=$(guard)
