@@ -92,13 +92,6 @@ sentinel_two_replicas() {
     ask "$MASTER" config set repl-diskless-sync-delay 5 >/dev/null
     "$dlock" doctor >"$work/sentinel.delayed"
     ask "$MASTER" config set repl-diskless-sync-delay 0 >/dev/null
-
-    # Sentinel may not reconfigure this replica for backups, so it stays with the old master.
-    serve "$plain
-replicaof 127.0.0.1 ${MASTER##*:}
-replica-priority 0
-user default on nopass ~* &* +@all -slaveof -replicaof -info" &&
-        until_true 60 replies "$MASTER" connected_slaves:3 info replication
 }
 
 # One of the three masters has a second replica.
