@@ -21,8 +21,9 @@ MAKEFLAGS += --no-builtin-rules
 MAKEFILE_PARTS := tools/make/programs.mk tools/make/library.mk tools/make/python.mk \
     cli/cli.mk examples/examples.mk stress/stress.mk \
     fuzz/fuzz.mk bench/bench.mk tests/harness/servers/servers.mk tests/cxx/cxx.mk tests/tests.mk \
-    tests/programs/programs.mk tests/ports/ports.mk tests/windows/windows.mk tools/make/lint.mk \
-    tools/make/check.mk tools/make/install.mk tools/make/build.mk
+    tests/programs/programs.mk tests/ports/ports.mk tests/windows/windows.mk \
+    tests/deployments/deployments.mk tools/make/lint.mk tools/make/check.mk \
+    tools/make/install.mk tools/make/build.mk
 
 # The targets, in the groups and the order of `make help`. Each has its text after ## in its rule.
 GROUPS := Start Stress_and_fuzz Test Measure Change_dlock Package
@@ -30,7 +31,7 @@ Start := demo test install stress fuzz
 Stress_and_fuzz := stress-any stress-network stress-fleet stress-peers stress-power \
     install-stress sim fuzz-replay fuzz-coverage fuzz-power fuzz-draw
 Test := check test-all test-rest test-cxx test-programs test-python test-releases test-windows \
-    asan tsan matrix mutants coverage
+    test-deployments asan tsan matrix mutants coverage
 Measure := bench bench-quick bench-overload bench-peers bench-python
 Change_dlock := header abi lint format deps clean help
 Package := library install-library python dist deb uninstall
