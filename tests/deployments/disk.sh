@@ -33,6 +33,9 @@ configure() {
 start_checks_at_boot() {
     cat >"$root/etc/systemd/system/checks.service" <<'END'
 [Unit]
+# A reboot must not stop this unit, because that would turn the guest off.
+DefaultDependencies=no
+After=basic.target
 SuccessAction=poweroff-force
 FailureAction=poweroff-force
 
