@@ -9,7 +9,7 @@ cd "$(dirname "$0")/../.." || exit 1
 HERE=tests/deployments
 GUEST=build/deployments
 ALL_PARTS='systemd docker deployment cronjob'
-SECONDS_FOR_A_PART=1200
+SECONDS_FOR_A_PART=1800 # only against hanging
 
 passed=0
 failed=0
