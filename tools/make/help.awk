@@ -14,7 +14,7 @@ END {
             gsub(/_/, " ", word)
             print (i > 1 ? "\n" : "") word
         } else {
-            printf "  make %-15s %s\n", word, text[word]
+            printf "  make %-16s %s\n", word, text[word]
         }
     }
     print "\nTargets install the Debian packages that they need, with sudo unless you are root."
