@@ -71,10 +71,11 @@ forget_reboot() { rm -f $REBOOTED; }
 
 package_version() { dpkg-query --show --showformat '${source:Upstream-Version}' "$1"; }
 
+# After a reboot, a worker starts as soon as Redis does, so its events are collected first.
 set_up_machine() {
+    collect_events
     create_bridge
     install_programs /
     has_rebooted || configure_redis
     start_redis
-    collect_events
 }
