@@ -34,6 +34,7 @@ struct watch {
     struct some detached;
     struct some killed;
     enum kill_cause kill_cause;
+    int64_t lingered_ms;   /* what the leftovers of a drained command have got to exit */
     int wait_status;      /* of the command; -1 = not known                      */
     bool is_parent;       /* of the command                                      */
     int64_t pause_ms;     /* between two scans                                   */
@@ -132,6 +133,7 @@ static void reap_own_children(struct watch *watch)
         relay_reaped(&watch->relay, child, status);
         if (child == watch->guard.descendants.command) {
             watch->wait_status = status;
+            watch->relay.is_waived = watch->spares_workers;   /* the workers get TERM later */
             send_news(watch, NEWS_EXITED, status);
         }
     }
@@ -216,6 +218,32 @@ static struct some find_leftovers(struct watch *watch, bool are_to_be_ended)
     }
 }
 
+/* A start script dies of TERM at once, but the sender may not have reached the workers yet, or even
+ * dlock. So the witness gets a moment, unless the job must end now. */
+static void gather_terms(struct watch *watch)
+{
+    struct relay *relay = &watch->relay;
+    bool is_unrelayed = watch->guard.orders.interrupted_by == SIGTERM && !watch->got_term;
+    if (relay->due_at == 0 && !is_unrelayed) {
+        return;
+    }
+
+    int64_t until = relay->due_at != 0 ? relay->due_at : clock_ms() + RELAY_GATHER_MS;
+    while (relay->witness != 0 && clock_ms() < earlier(until, end_due(watch))) {
+        wait_for_events(watch, earlier(until, end_due(watch)));
+    }
+    relay_flush(relay);
+}
+
+/* Under --drain, after the command's exit: what it has left gets a moment to exit by itself. True:
+ * some processes are still running. */
+static bool await_drained_leftovers(struct watch *watch)
+{
+    gather_terms(watch);
+    relay_flush(&watch->relay);   /* the witness is not a worker */
+    return find_leftovers(watch, true).count > 0;
+}
+
 /* Under --drain, after the command's exit: a signal that has cut the job short, although dlock does
  * not count it; or 0. dlock never sees a TERM that only the guard got. And it does not count a
  * signal that seems to be ignored, but the command may have handled it and left workers behind. */
@@ -232,8 +260,7 @@ static int uncounted_signal(struct watch *watch)
         return 0;
     }
 
-    relay_flush(&watch->relay);   /* the witness is not a worker */
-    bool has_workers = find_leftovers(watch, true).count > 0;
+    bool has_workers = await_drained_leftovers(watch);
     if (watch->got_term) {   /* that may be why they have exited */
         return SIGTERM;
     }
@@ -244,10 +271,20 @@ static int uncounted_signal(struct watch *watch)
 static bool judge_exit(struct watch *watch)
 {
     struct orders *orders = &watch->guard.orders;
+    bool is_drained = orders->drained_by != 0 || (watch->settings.drains && watch->got_term);
+    bool is_cut_short = orders->interrupted_by != 0 || watch->got_term;
+
     int uncounted = uncounted_signal(watch);
     if (uncounted != 0) {
         orders->interrupted_by = uncounted;
         send_news(watch, NEWS_CUT_SHORT, uncounted);
+    }
+
+    /* Only now, so that dlock knows the verdict even if the guard is killed during this wait. */
+    if (is_drained && is_cut_short) {
+        int64_t began = clock_ms();
+        (void)await_drained_leftovers(watch);
+        watch->lingered_ms = clock_ms() - began;
     }
 
     return orders->interrupted_by != 0 || orders->drained_by != 0 || watch->got_term ||
@@ -283,23 +320,6 @@ static bool watch_command(struct watch *watch)
     return true;
 }
 
-/* A start script dies of TERM at once, but the sender may not have reached the workers yet, or even
- * dlock. So the witness gets a moment, unless the job must end now. */
-static void gather_terms(struct watch *watch)
-{
-    struct relay *relay = &watch->relay;
-    bool is_unrelayed = watch->guard.orders.interrupted_by == SIGTERM && !watch->got_term;
-    if (relay->due_at == 0 && !is_unrelayed) {
-        return;
-    }
-
-    int64_t until = relay->due_at != 0 ? relay->due_at : clock_ms() + RELAY_GATHER_MS;
-    while (relay->witness != 0 && clock_ms() < earlier(until, end_due(watch))) {
-        wait_for_events(watch, earlier(until, end_due(watch)));
-    }
-    relay_flush(relay);
-}
-
 /* TERM, the grace period, KILL. False: some descendants have survived. */
 static bool end_descendants(struct watch *watch)
 {
@@ -312,7 +332,8 @@ static bool end_descendants(struct watch *watch)
     struct deadline due = kill_due(watch, began);
     if (began < due.at || due.cause == KILL_AFTER_GRACE) {   /* --grace 0 sends TERM too */
         int64_t last_term = watch->relay.delivered_at;
-        descendants_terminate(all, last_term != 0 && began < last_term + grace_ms);
+        bool is_recent = began - watch->lingered_ms < last_term + grace_ms;
+        descendants_terminate(all, last_term != 0 && is_recent);
     }
 
     /* If dlock and the guard both die from now on, a second TERM would not end the job. */
