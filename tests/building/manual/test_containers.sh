@@ -43,6 +43,7 @@ fi
 pod() {
     mkdir "$work/$1"
     line=$(/usr/bin/python3 tests/building/manual/container.py "$2" "${3:-backup-1}") || exit 1
+    # shellcheck disable=SC2086 # words
     POD=$work/$1 PATH=$image:$PATH env -C "$image" --default-signal=INT $engine \
         sh -c "exec $line" </dev/null >>"$out" 2>&1 &
     echo $! >"$work/$1/engine"
