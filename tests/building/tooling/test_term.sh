@@ -18,12 +18,13 @@ stand_in() {
         mkdir -p "${file%/*}" && printf '#!/bin/sh\n%s\n' "$commands" >"$file" && chmod +x "$file"
     done
 }
-# The programs and tools/run.sh end when they get TERM, as their own suites show. The other scripts
-# wait for a command, which they do not end.
+# The programs and the first two scripts end when they get TERM. The other scripts wait for a
+# command, which they do not end.
 program='echo $$ >"$TMPDIR/pid"; exec sleep 600'
-stand_in "$program" tools/run.sh build/release/mutex build/release/any build/release/network \
-    build/release/fleet build/release/sim build/release/bench/quick build/release/bench/overload \
-    build/release/bench/peers/peers build/programs/asan build/programs/tsan "$work/program"
+stand_in "$program" tools/run.sh tests/deployments/run.sh build/release/mutex build/release/any \
+    build/release/network build/release/fleet build/release/sim build/release/bench/quick \
+    build/release/bench/overload build/release/bench/peers/peers \
+    build/programs/asan build/programs/tsan "$work/program"
 stand_in "trap 'exit 130' TERM; '$work/program'" fuzz/run.sh fuzz/coverage.sh fuzz/power.sh \
     fuzz/draw.sh tools/power.sh tools/mutants.sh tools/matrix.sh "$work/python"
 stand_in true tools/packages/npm.sh tools/coverage.sh

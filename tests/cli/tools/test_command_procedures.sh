@@ -39,6 +39,18 @@ check 'a node outside a working cluster is not restarted' stops_with 'cluster in
 steps 'A Sentinel set-up' SENTINELS="$url" NAME=main REPLICAS= MASTER="$url"
 check 'a sentinel without a quorum is not restarted' stops_with 'sentinel ckquorum main does not'
 
+# A replica for backups that Sentinel cannot reconfigure stays with the old master.
+serve "$plain" && new_master=$url
+serve "$plain
+replicaof 127.0.0.1 ${new_master##*:}" && old_master=$url
+serve "$plain
+replicaof 127.0.0.1 ${old_master##*:}"
+until_true 60 replies "$old_master" connected_slaves:1 info replication
+run 60 env MASTER="$old_master" sh -c "restart() { echo restarted; }
+$(documented Maintenance)
+$(documented 'A Sentinel set-up' | sed '1,/no failover/d')"
+check 'an old master that keeps a replica is still restarted' says restarted
+
 running_server=$url
 serve "$plain" && halt "$url"
 steps 'A quorum' SERVERS="$running_server $url" ABSTAIN_S=0
