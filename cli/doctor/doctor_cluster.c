@@ -168,19 +168,37 @@ static struct replica describe_replica(struct node *node, const struct node *mas
     return replica;
 }
 
+/* For some seconds, a cluster lists a new replica as a master without slots. */
+static void check_newcomers(struct report *report, const char *nodes)
+{
+    bool has_idle_master = false;
+    for (struct node node; next_node(&nodes, &node);) {
+        has_idle_master = has_idle_master || (node.slots == 0 && strcmp(node.master_id, "-") == 0);
+    }
+
+    long long connected = server_number(&report->server, "connected_slaves");
+    if (has_idle_master && connected > report->known_replicas) {
+        say_unchecked_replicas(report, WORKS_ALL,
+                               "CLUSTER NODES does not list each of them; if one is new, run "
+                               "doctor again in some seconds");
+    }
+}
+
 static void check_with_replicas(struct report *report, const struct node *master, const char *nodes,
                                 const dlock_factory *map)
 {
     struct replica *members =
         allocated(calloc((size_t)report->known_replicas + 1, sizeof *members));
     struct node node;
-    for (int count = 0; next_node(&nodes, &node);) {
+    int count = 0;
+    for (const char *text = nodes; next_node(&text, &node);) {
         if (strcmp(node.master_id, master->id) == 0) {
             members[count++] = describe_replica(&node, master, map);
         }
     }
 
     check_cluster_master(report, members);
+    check_newcomers(report, nodes);
     free(members);
 }
 

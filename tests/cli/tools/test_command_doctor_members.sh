@@ -127,6 +127,16 @@ ask "$url" acl deluser app >/dev/null
 doctor
 check "a cluster's backup may evict, and lack the user" eval 'says "$all_yes" && is "$status" 1'
 
+# For some seconds, a cluster lists a new replica as a master without slots.
+serve "$clustered" && newcomer=$url
+ask "$newcomer" cluster myid >"$(home_of "$newcomer")/id"
+ask "$newcomer" cluster meet 127.0.0.1 "${master##*:}" >/dev/null
+master_lists "$newcomer" master
+doctor
+check 'that backup may be a new member: only the master is vouched for' says "$only_master"
+halt "$newcomer" KILL
+ask "$master" cluster forget "$(cat "$(home_of "$newcomer")/id")" >/dev/null
+
 sets "$member" masteruser nobody masterauth wrong
 ask "$member" client kill type master >/dev/null
 until_true 60 replies "$master" connected_slaves:1 info replication
