@@ -158,7 +158,8 @@ static bool locate(struct node *node, const dlock_factory *map)
 static struct replica describe_replica(struct node *node, const struct node *master,
                                        const dlock_factory *map)
 {
-    bool goes_by_name = !locate(node, map) && strcmp(master->host, master->name) == 0;
+    bool uses_names = master->name[0] != '\0' && strcmp(master->host, master->name) == 0;
+    bool goes_by_name = !locate(node, map) && uses_names;
 
     struct replica replica = {.port = node->port,
                               .has_failed = node->has_failed,
