@@ -170,19 +170,31 @@ static struct replica describe_replica(struct node *node, const struct node *mas
 }
 
 /* For some seconds, a cluster lists a new replica as a master without slots. */
-static void check_newcomers(struct report *report, const char *nodes)
+static int possible_replicas(const char *nodes, const struct node *master)
 {
-    bool has_idle_master = false;
+    int count = replicas_of(nodes, master->id);
     for (struct node node; next_node(&nodes, &node);) {
-        has_idle_master = has_idle_master || (node.slots == 0 && strcmp(node.master_id, "-") == 0);
+        count += node.slots == 0 && strcmp(node.master_id, "-") == 0;
+    }
+    return count;
+}
+
+/* A replica that only INFO lists is a backup, or a new member. Either the URL's node or the master
+ * may be the first to hear of a new one. */
+static void check_newcomers(struct report *report, const struct node *master, const char *nodes)
+{
+    int known = report->known_replicas;
+    if (server_number(&report->server, "connected_slaves") <= known) {
+        return;
     }
 
-    long long connected = server_number(&report->server, "connected_slaves");
-    if (has_idle_master && connected > report->known_replicas) {
+    char *own_nodes = read_nodes(&report->server);
+    if (possible_replicas(nodes, master) > known || possible_replicas(own_nodes, master) > known) {
         say_unchecked_replicas(report, WORKS_ALL,
-                               "CLUSTER NODES does not list each of them; if one is new, run "
-                               "doctor again in some seconds");
+                               "one is a backup, or a new member that the cluster still lists as "
+                               "a master without slots; if it is new, run doctor again in 10 s");
     }
+    free(own_nodes);
 }
 
 static void check_with_replicas(struct report *report, const struct node *master, const char *nodes,
@@ -199,7 +211,7 @@ static void check_with_replicas(struct report *report, const struct node *master
     }
 
     check_cluster_master(report, members);
-    check_newcomers(report, nodes);
+    check_newcomers(report, master, nodes);
     free(members);
 }
 

@@ -28,7 +28,11 @@ all_yes='exclusion: yes, fence: yes, queue: yes, several holders: yes'
 only_master='exclusion: on the master, fence: on the master, queue: on the master'
 patience='connect_timeout_ms=30000&command_timeout_ms=30000'
 
-doctor() { run 120 "$dlock" doctor -u "redis+cluster://app:secret@${master#redis://}?$patience"; }
+# doctor [URL]: begins at that node, or at the master.
+doctor() {
+    first=${1:-$master}
+    run 120 "$dlock" doctor -u "redis+cluster://app:secret@${first#redis://}?$patience"
+}
 sets() { target=$1 && shift && ask "$target" config set "$@" >/dev/null; }
 # on_replica ADDRESS LEVEL CHECK
 on_replica() { grep -q "^$2  *$3  *replica ${1#redis://}: " "$out"; }
@@ -126,6 +130,18 @@ until_true 60 replies "$url" link_status:up info replication
 ask "$url" acl deluser app >/dev/null
 doctor
 check "a cluster's backup may evict, and lack the user" eval 'says "$all_yes" && is "$status" 1'
+
+ask "$member" cluster forget "$(cat "$(home_of "$spare")/id")" >/dev/null
+doctor "$member"
+check 'that also holds if the URL names the member' says "$all_yes"
+
+# The master may know a new node before the URL's node does. No node passes a handshake on.
+sets "$master" cluster-node-timeout 600000
+ask "$master" cluster meet 127.0.0.1 "$closed_port" "$closed_port" >/dev/null
+doctor "$member"
+check 'only its master knows a new node: only the master is vouched for' says "$only_master"
+sets "$master" cluster-node-timeout 2000
+until_true 60 not replies "$master" handshake cluster nodes
 
 # For some seconds, a cluster lists a new replica as a master without slots.
 serve "$clustered" && newcomer=$url
