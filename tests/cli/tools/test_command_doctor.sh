@@ -76,7 +76,8 @@ serve behind port "$follows"
 preload=
 until_true 60 online master 1
 doctor
-check "a replica's clock is behind" finds warning "replica time .*:$port: .* -[56][0-9][0-9]\.[0-9]*"
+check "a replica's clock is behind" \
+    finds warning "replica time .*:$port: .* -[56][0-9][0-9]\.[0-9]*"
 kill -s KILL "$pid"
 until_true 60 online master 0
 

@@ -37,7 +37,9 @@ sets() { target=$1 && shift && ask "$target" config set "$@" >/dev/null; }
 # on_replica ADDRESS LEVEL CHECK
 on_replica() { grep -q "^$2  *$3  *replica ${1#redis://}: " "$out"; }
 # master_lists URL PATTERN: that node's line in the master's CLUSTER NODES matches.
-master_lists() { until_true 60 replies "$master" "^$(cat "$(home_of "$1")/id") .*$2" cluster nodes; }
+master_lists() {
+    until_true 60 replies "$master" "^$(cat "$(home_of "$1")/id") .*$2" cluster nodes
+}
 # join SETTINGS: starts a replica that is a member, and sets url.
 join() {
     serve "$clustered
