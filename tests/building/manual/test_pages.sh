@@ -286,7 +286,7 @@ compare 'EXIT STATUS' status
 
 same_set 'the man page and docs/renewal.md let a job survive the same outage' \
     "$(as_one_line cli/share/dlock.1 | sed -n 's/.*the defaults, that is \([0-9]*\).*/\1/p')" \
-    "$(as_one_line docs/renewal.md | sed -n 's/.*by that period: \([0-9]*\) s by default.*/\1/p')"
+    "$(as_one_line docs/renewal.md | sed -n 's/.*: \([0-9]*\) s with the default lease.*/\1/p')"
 least_percent=$(as_one_line cli/share/dlock.1 | grep -oE 'outage of [a-z ]*[0-9]+%' |
     grep -oE '[0-9]+' | sort -n | head -n 1)
 check 'by the man page, a lease of three times the outage is enough' \
