@@ -4,10 +4,11 @@
 # shellcheck disable=SC2016,SC2034,SC2154
 
 # Each case has a directory, $TMPDIR. Its processes run only until the file "go" is removed, in
-# case dlock fails to end them.
+# case dlock fails to end them. "hidden" ignores TERM: if it exited right after a fork, it would
+# leave an orphan without DLOCK_OWNER, which a guard that cannot adopt orphans is known to miss.
 cat >"$work/worker" <<'END'
 case $1 in
-    deaf | forks | hops) trap '' TERM ;;
+    deaf | forks | hidden | hops) trap '' TERM ;;
     *) trap 'echo "$1" >>terms; exit' TERM ;;
 esac
 echo $$ >"$1.pid"
