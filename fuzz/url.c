@@ -188,7 +188,7 @@ static void spelling_check(const char *option)
 
     snprintf(text, sizeof text, "redis://h?%.*s", (int)length, option);
     FUZZ_CHECK(dlocki_url_parse(text, url, NULL));
-    FUZZ_CHECK(strchr(url->prefix, '$') != NULL && strpbrk(url->prefix, "@=") == NULL);
+    FUZZ_CHECK(strpbrk(url->prefix, "${%") != NULL && strpbrk(url->prefix, "@=") == NULL);
     free(url);
 }
 

@@ -41,6 +41,8 @@ TEST(a_variable_in_a_prefix_is_refused_with_its_spelling)
         {"$a$_S3_jobs", "%24a%24_S3_jobs", "$a$_S3_jobs"},
         {"5%$X", "5%25%24X", "5%$X"},
         {"a%20$X", "a%20%24X", "a $X"},
+        {"{{stage}}:", "%7B{stage}}:", "{{stage}}:"},
+        {"%(stage)s:", "%25(stage)s:", "%(stage)s:"},
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -51,7 +53,7 @@ TEST(a_variable_in_a_prefix_is_refused_with_its_spelling)
 
     check_refused("h:6379,prefix=$STAGE:", "redis:// URL, and write \"prefix=%24STAGE:\"");
     check_refused("redis-cli -u 'redis://h?prefix=$STAGE:'", "%24STAGE:");
-    check_refused(with_prefix("$STAGE:;password=secret"), "write it as %24.");
+    check_refused(with_prefix("$STAGE:;password=secret"), "write $ as %24");
 }
 
 TEST(the_advice_for_a_long_prefix_is_never_cut)
@@ -67,7 +69,7 @@ TEST(the_advice_for_a_long_prefix_is_never_cut)
 TEST(other_dollars_and_braces_stay_legal)
 {
     static const char *const prefixes[] = {
-        "{STAGE}:", "$", "US$:", "$stage:", "$Stage:", "$1A:", "$_:", "${", "$("};
+        "{STAGE}:", "$", "US$:", "$stage:", "$Stage:", "$1A:", "$_:", "${", "$(", "{{a}", "%(a)"};
 
     for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
         assert_true(parse(with_prefix(prefixes[i])));

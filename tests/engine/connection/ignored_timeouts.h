@@ -29,7 +29,7 @@ TEST(a_late_reply_names_the_ignored_timeout, PLAIN)
 {
     static const char *const cases[][2] = {
         {"socket_timeout=30", "in time." IGNORES("socket_timeout", "command")},
-        {"command_timeout_ms=5s", IGNORES("command_timeout_ms", "command")},
+        {"command_timeout_ms=", IGNORES("command_timeout_ms", "command")},
         {"dial_timeout=3&read_timeout=3&connectTimeout=3", IGNORES("read_timeout", "command")},
         {"dial_timeout=3", IGNORES("dial_timeout", "command")},
         {"retry_on_timeout=true&idle_timeout=9&max_retries=2", "did not reply in time."},
