@@ -5,8 +5,7 @@
 #
 # Each SUITE is a command line for tools/run.sh. NAME is a suite, a folder below tests/, a test in C
 # or C++, or a check of a script. The first word of the output is "all" or "one", for how many tests
-# of the suites are to run. The suites follow, in quotes. For an unknown name, it prints the nearest
-# names to the standard error instead.
+# of the suites are to run. The suites follow, in quotes. It fails for an unknown name.
 
 name=$1
 shift
@@ -39,37 +38,10 @@ with_includers() {
     done
 }
 
-check_names() { suite_files | xargs sed -n "s/^ *check '\\([^']*\\)'.*/\\1/p"; }
-
-all_names() {
-    suite_files | sed 's,^tests/,,; s/[.][a-z]*$//' | tr / '\n'
-    grep -rh '^TEST(' tests --include='*.[ch]' --include='*.cc' | sed 's/^TEST(//; s/[,)].*//'
-    check_names
-}
-
-# Names are near if they have many pairs of letters in common.
-nearest_names() {
-    all_names | sort -u | NAME=$name awk '
-        BEGIN {
-            wanted = ENVIRON["NAME"]
-            for (i = 1; i < length(wanted); i++) pairs[substr(wanted, i, 2)]++
-        }
-        {
-            common = 0
-            split("", used)
-            for (i = 1; i < length($0); i++) {
-                pair = substr($0, i, 2)
-                if (pair in pairs && ++used[pair] <= pairs[pair]) common++
-            }
-            printf "%d    %s\n", 1000 * common / (length($0) + length(wanted)), $0
-        }' | sort -rn | sed 's/^[0-9]*//; 5q'
-}
-
 suite_files | grep -F -e "/$name." -e "/test_$name." -e "/$name/" | choose all && exit
 grep -rlF -e "TEST($name)" -e "TEST($name," tests --include='*.[ch]' --include='*.cc' |
     with_includers | choose one && exit
 suite_files | xargs grep -lF -e "check '$name'" -e "check \"$name\"" | choose one && exit
 
-echo "No test, suite or subject is named '$name'. The nearest names are:" >&2
-nearest_names >&2
+echo "No test, suite or subject is named '$name'." >&2
 exit 1

@@ -59,8 +59,7 @@ plans cluster "test_command_cluster test_command_list_cluster test_engine_cluste
 test_engine_cluster_moves test_engine_cluster_nodes test_engine_cluster_outages test_live_cluster"
 
 run 60 env -u MAKEFLAGS make test T=a_release_removes_teh_label
-check 'make test: an unknown name fails with the nearest names' \
-    eval "is $status 2 && says ' a_release_removes_the_label'"
+check 'make test: an unknown name fails' eval "is $status 2 && says 'No test, suite or subject'"
 run 60 env -u MAKEFLAGS T=cluster make -n RUNNER=runner test
 check 'make test: ignores a T in the environment' says build/debug/test_url
 
