@@ -42,14 +42,17 @@ is_refused '0.14 with 1.x' 0.14 "$link old.o \$link_new"
 is_refused '1.x with 0.14' 1. "$link new.o -lhiredis"
 
 shell '$CC -shared -Wl,-z,lazy -o plugin.so old.o -lhiredis -pthread
-    PYTHONPATH=$top/examples DLOCK_LIBRARY=./plugin.so python3 -B -c "
+    python3 -c "
 import ctypes, os, sys
-libc = ctypes.CDLL(None)
-libc.dlopen(b\"./plugin.so\", os.RTLD_LAZY)
-import dlock
-locks = dlock.Locks(sys.argv[1])
+ctypes.CDLL(None).dlopen(b\"./plugin.so\", os.RTLD_LAZY)
+c = ctypes.CDLL(\"./plugin.so\")
+c.dlock_open.restype = ctypes.c_void_p
+c.dlock_acquire.restype = c.dlock_release.restype = ctypes.c_bool
+factory = ctypes.c_void_p(c.dlock_open(sys.argv[1].encode(), None, None))
+lock = ctypes.create_string_buffer(c.dlock_sizeof(b\"dlock_lock\"))
 ctypes.CDLL(sys.argv[2], os.RTLD_GLOBAL)
-locks.acquire(\"key\").release()" $socket $new_lib/libhiredis.so'
+assert factory and c.dlock_acquire(factory, lock, b\"key\", None) and c.dlock_release(lock)
+c.dlock_close(factory)" $socket $new_lib/libhiredis.so'
 check 'a hiredis that is loaded after dlock_open does no harm' is "$status" 0
 
 # --- a project that builds its own hiredis, in a folder with another name ---
