@@ -58,10 +58,9 @@ static bool read_entry(const char *text, struct outer *outer)
     text = read_field(text, &outer->fence);
     text = read_field(text, &outer->pid);
     text = read_field(text, &outer->pid_namespace);
-
-    const char *optional = read_field(text, &outer->lease_ms);
-    optional = read_field(optional, &outer->key_hash);
-    (void)read_field(optional, &outer->attempt);
+    text = read_field(text, &outer->lease_ms);
+    text = read_field(text, &outer->key_hash);
+    text = read_field(text, &outer->attempt);
     return text != NULL && outer->pid <= INT32_MAX;
 }
 

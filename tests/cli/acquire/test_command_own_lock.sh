@@ -28,9 +28,6 @@ run 60 "$dlock" --once v2 k "$dlock" --once v2 b "$dlock" --reenter k -c "$attem
 check 'the attempt is that of the reentered lock' says_only 2
 run 60 "$dlock" k "$dlock" --once v3 b "$dlock" --reenter k -c "$attempt"
 check 'a lock without --once has none' says_only none
-run 60 "$dlock" --once v4 k sh -c 'DLOCK_OUTER=$(echo "$DLOCK_OUTER" | cut -d : -f 1-4)
-    "$dlock" b "$dlock" --reenter k -c "$0"' "$attempt"
-check 'a short entry gets its attempt from the environment' says_only 1
 
 # -------------------------------------------------------------------------- a cleaned environment
 
