@@ -28,8 +28,8 @@ static void dlocki_label_write(char *stored, const char *label)
     }
 }
 
-/* Fills in a `label` of 65 bytes. Returns true for a finished job. Programs up to version 0.5 store
- * any label as it is, so the process id must be there too. */
+/* Fills in a `label` of 65 bytes. Returns true for a finished job. A label that version 0.5 or an
+ * earlier one has stored can have any text, so the process id must be there too. */
 static bool dlocki_label_read(char *label, dlocki_part part)
 {
     const char *stored = part.from;

@@ -9,7 +9,7 @@
 -- Without ARGV it only reads, and replies {state, the latest job or ''}. The state is
 -- 'none', 'done', 'running ATTEMPT' or 'failed ATTEMPTS'.
 -- A record is "done" or "attempts owner". The latest job is "owner attempt id", or
--- "done 0 id", which version 0.6 ignores because it names no holder.
+-- "done 0 id".
 -- Each verb first writes without needing memory. So a full server allows the rest, and
 -- WAIT covers a repetition.
 local owner, latest_key, record_key = ARGV[1], KEYS[4], KEYS[5]
@@ -72,7 +72,7 @@ if verb == 'keep' then
   return 1
 end
 
-if is_done then  -- a finish of version 0.6 has left no latest job
+if is_done then  -- a record that version 0.6 has stored has no latest job
   local left = call('PTTL', record_key)
   if left > 0 then call('SET', latest_key, 'done 0 ' .. id, 'PX', left, 'NX') end
   return {JOB, 0}
