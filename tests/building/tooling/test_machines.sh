@@ -54,6 +54,19 @@ check "clang's libraries need no package of their own" installs clang "$@"
 stand_in apt-cache 'echo "Package: $2"'
 check 'that package is installed where it exists' installs 'clang libclang-rt-dev' "$@"
 
+# As apt does it: with -y, a conflict removes the installed package, unless that is forbidden.
+stand_in apt-get 'case $* in
+*install*--no-remove*) echo "E: Packages need to be removed but remove is disabled." && exit 100 ;;
+*install*) : >removed ;;
+esac'
+there env -C "$work" sh "$top/tools/packages/deps.sh" install absent=wanted
+check 'apt may remove no package' eval '[ "$status" != 0 ] && [ ! -e "$work/removed" ]'
+check 'a conflict of packages is explained' \
+    eval 'says "would remove" && says "sudo apt-get install wanted"'
+stand_in apt-get 'echo "E: Unable to locate package wanted" && exit 100'
+there env -C "$work" sh "$top/tools/packages/deps.sh" install absent=wanted
+check "another failure has only apt's words" eval 'says "Unable to locate" && ! says remove'
+
 # --- compilers
 
 stand_in cc true
