@@ -4,7 +4,7 @@
 
 #include "cli/base/command.h"
 
-/* Exits if a user at a terminal has mistaken a key for an action, as in `dlock unlock backup`. */
+/* Exits if the user has mistaken a key for an action, as in `dlock unlock backup`. */
 void refuse_slip(const struct settings *settings);
 
 #endif /* SLIPS_H */

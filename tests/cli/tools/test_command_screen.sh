@@ -114,12 +114,12 @@ for verb in unlock watch show release list info; do
     check "$verb: is refused" eval 'is "$status" 64 && says "dlock -- $verb true"'
 done
 for line in '-- unlock true' 'unlock -- true' 'unlock true 1' 'unlock -c true' 'deploy true' \
-    'unlock echo' 'unlock true </dev/null'; do
+    'release echo' 'release true </dev/null'; do
     enters "\$dlock $line"
     check "dlock $line: runs" is "$status" 0
 done
-documented_user '~unlock' '~{unlock}*' | redis >/dev/null
-enters "\$dlock -u unix://locker:password@$socket unlock true"
+documented_user '~release' '~{release}*' | redis >/dev/null
+enters "\$dlock -u unix://locker:password@$socket release true"
 check 'a check that fails does not stop the command' is "$status" 0
 leaves holder
 terminal kill-server

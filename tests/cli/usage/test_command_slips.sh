@@ -27,6 +27,12 @@ check 'an unknown letter' fails 64 ': -z is not an option' -nz job true
 check 'a wrong number' fails 64 ': --conflict-exit-code needs' --conflict-exit-code x job true
 check 'a URL as the key' fails 64 'with -u' "unix://:hunter2@$socket" true
 check 'a mistyped action' fails 64 'did you mean status' statsu true
+check 'unlock runs no program' fails 64 'dlock -- unlock true' unlock true </dev/null
+check 'UNLOCK runs no program' fails 64 'dlock break true' UNLOCK true </dev/null
+run 20 "$dlock" -- unlock true </dev/null
+check 'unlock is a key after --' is "$status" 0
+run 20 "$dlock" true "$dlock" release true </dev/null
+check 'release is a key in a script' is "$status" 0
 
 check 'a variable in the prefix' fails 64 'prefix=%24STAGE:' -u "$DLOCK_URL?prefix=\$STAGE:" a true
 check 'a password in the path' fails 69 'not shown' -u "$DLOCK_URL&password=hunter2" job true
