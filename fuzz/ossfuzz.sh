@@ -41,9 +41,7 @@ for target; do
     objects=$work/$target.o
     libraries="$(static hiredis) -lpthread"
     compile "$source"
-    if [ "$target" = pem ]; then
-        libraries="$libraries $(static ssl) $(static crypto) -ldl"
-    elif [ "$target" = ops ]; then
+    if [ "$target" = ops ]; then
         compile tests/harness/model/model.c
         objects="$objects $work/model.o"
         libraries="$libraries $(static lua5.1) $(static ssl) $(static crypto) -lcmocka -lm -ldl"
