@@ -58,6 +58,12 @@ struct label describe_name(const dlock_client *client)
     return describe_label(client->name[0] != '\0' ? client->name : "(name unavailable)", false);
 }
 
+bool describe_label_repeats_name(const char *label, const dlock_client *client)
+{
+    return client->name[0] != '\0' &&
+           strncmp(label, client->name, strcspn(client->name, " ") + 1) == 0;
+}
+
 struct label describe_client(const dlock_client *client)
 {
     if (client->label[0] == '\0') {

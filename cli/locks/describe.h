@@ -25,6 +25,9 @@ const char *describe_mode(const dlock_listing *lock);
 /* The client's name, or words that say that it is unavailable. */
 struct label describe_name(const dlock_client *client);
 
+/* Does the label begin with the host and process id of the client's name? */
+bool describe_label_repeats_name(const char *label, const dlock_client *client);
+
 /* The client's label, or else its name. */
 struct label describe_client(const dlock_client *client);
 

@@ -187,9 +187,7 @@ static void print_name(FILE *out, const char *title, const struct status *status
         }
     }
 
-    bool repeats = client->name[0] != '\0' &&
-                   strncmp(holder->label, client->name, strcspn(client->name, " ") + 1) == 0;
-    if (!repeats && !holder->finished) {
+    if (!describe_label_repeats_name(holder->label, client) && !holder->finished) {
         fprintf(out, "  %-8s %s\n", title, describe_name(client).shown);
     }
 }
@@ -254,7 +252,7 @@ static void print_no_expiry(FILE *out, const dlock_info *lock)
 
     if (lock->foreign) {
         fputs("           If it is a program's data, choose another key for the lock.\n"
-              "           If it is a lock whose holder is gone, use dlock break.\n",
+              "           If it is a lock whose holder is gone, use dlock break --force.\n",
               out);
     } else {
         fputs("           If its holder is gone, use dlock break.\n", out);

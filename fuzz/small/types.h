@@ -34,6 +34,7 @@ static const struct types_reply {
     {DLOCKI_COMMAND_EXTEND, NULL, {":4", ":7", ":8", ":9"}},
     {DLOCKI_COMMAND_RELEASE, NULL, {":6", ":7", ":8"}},
     {DLOCKI_COMMAND_INSPECT, NULL, {":7", ":8", ":9", "$" PLAIN_OWNER, "$label", ":1", ":0"}},
+    {DLOCKI_COMMAND_BREAK, NULL, {":1", "$" PLAIN_OWNER, ":2"}},
     {DLOCKI_COMMAND_ASK, ":4294967296", {NULL}},
     {DLOCKI_COMMAND_ADOPT, ":0", {NULL}},
     {DLOCKI_COMMAND_EXTEND, ":1", {NULL}},

@@ -105,3 +105,14 @@ DLOCK_DEF bool dlocki_tool_describe(dlock_factory *factory, const char *key,
 {
     return dlocki_list_for_tool(factory, key, false, audience, error);
 }
+
+DLOCK_DEF bool dlocki_tool_break(dlock_factory *factory, const char *key, bool forces,
+                                 dlock_info *removed, dlock_error *error)
+{
+    dlocki_subject subject = DLOCK_INIT;
+    subject.forces = forces;
+    subject.info = removed;
+
+    memset(removed, 0, sizeof *removed);
+    return dlocki_perform_alone(factory, key, 0, DLOCKI_EVENT_BREAK, &subject, error);
+}

@@ -13,6 +13,7 @@
 static void dlocki_inquiry_send(dlock_factory *factory, dlocki_quorum *quorum)
 {
     uint32_t mark = dlocki_mark_draw(factory);
+    bool wants_info = quorum->parent->_subject.info != NULL;
     memset(quorum->seen, 0, sizeof quorum->seen);
     DLOCKI_EACH_PART (part, quorum) {
         dlocki_part_start(quorum, part, false);
@@ -20,37 +21,47 @@ static void dlocki_inquiry_send(dlock_factory *factory, dlocki_quorum *quorum)
         part->_seat = quorum->parent->_seat;
         part->_mark = mark;
         part->_lease_ms = dlocki_break_ms(factory) + dlocki_drift_ms(dlocki_break_ms(factory));
-        part->_subject.info = &quorum->seen[part->_home->index];
+        part->_subject.info = wants_info ? &quorum->seen[part->_home->index] : NULL;
         part->_subject.forces = quorum->parent->_subject.forces;
         dlocki_part_call(part, quorum->parent->_call, 0);
     }
 }
 
-/* Merges the replies to an inspect. The lock counts as held until it is free on a majority. The
- * reported holder is the factory that holds the key on the most servers. */
-static void dlocki_infos_merge(const dlock_factory *factory, const dlocki_quorum *quorum,
-                               dlock_info *info)
+/* The reply whose holder is the factory that holds the key on the most servers. */
+static const dlock_info *dlocki_info_choose(const dlock_factory *factory,
+                                            const dlocki_quorum *quorum)
 {
-    int64_t free_in[DLOCKI_QUORUM_MAX] = {0};
-    int64_t fences[DLOCKI_QUORUM_MAX] = {0};
-    int64_t waiters = 0;
-    int best = -1;
-    int i;
-    int j;
-    for (i = 0; i < factory->node_count; i++) {
+    const dlock_info *chosen = &quorum->seen[0];
+    int best = 0;
+    for (int i = 0; i < factory->node_count; i++) {
         const dlock_info *seen = &quorum->seen[i];
-        bool replied =
-            !dlocki_part_awaits_reply(&quorum->parts[i]) && quorum->parts[i]._why.code == DLOCK_OK;
         int weight = seen->label[0] != 0;
-        for (j = 0; j < factory->node_count && seen->held; j++) {
+        for (int j = 0; j < factory->node_count && seen->held; j++) {
             const dlock_info *other = &quorum->seen[j];
             weight += 2 * (other->held &&
                            strncmp(seen->owner, other->owner, DLOCKI_OWNER_LENGTH - 16) == 0);
         }
         if (weight > best) {
             best = weight;
-            *info = *seen;
+            chosen = seen;
         }
+    }
+    return chosen;
+}
+
+/* Merges the replies to an inspect. The lock counts as held until it is free on a majority. */
+static void dlocki_infos_merge(const dlock_factory *factory, const dlocki_quorum *quorum,
+                               dlock_info *info)
+{
+    int64_t free_in[DLOCKI_QUORUM_MAX] = {0};
+    int64_t fences[DLOCKI_QUORUM_MAX] = {0};
+    int64_t waiters = 0;
+    int i;
+    *info = *dlocki_info_choose(factory, quorum);
+    for (i = 0; i < factory->node_count; i++) {
+        const dlock_info *seen = &quorum->seen[i];
+        bool replied =
+            !dlocki_part_awaits_reply(&quorum->parts[i]) && quorum->parts[i]._why.code == DLOCK_OK;
         free_in[i] = !replied || seen->remaining_ms < 0 ? INT64_MAX
                      : seen->held                       ? seen->remaining_ms
                                                         : -1;
@@ -80,6 +91,9 @@ static void dlocki_inquiry_conclude(dlock_factory *factory, dlocki_quorum *quoru
                factory->now - parent->_sent_at > dlocki_break_ms(factory)) {
         dlocki_feed_kind(factory, parent, DLOCKI_EVENT_TIME, NULL);   /* this process was paused */
     } else if (parent->_phase == DLOCKI_PHASE_BREAK) {
+        if (parent->_subject.info != NULL) {
+            *parent->_subject.info = *dlocki_info_choose(factory, quorum);
+        }
         dlocki_parent_flags(parent, tally.yes > 0);
     } else {
         dlock_info *info = parent->_subject.info;

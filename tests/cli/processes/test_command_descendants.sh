@@ -91,7 +91,7 @@ as_process_one() {
     until_true 60 eval '[ "$(redis zcard "{busy}:queue")" = 1 ]'
     check 'process 1: reaps while it waits for the lock' \
         until_true 20 eval '[ -z "$(children "$(children "$running" | tr -cd 0-9)")" ]'
-    "$dlock" break busy
+    "$dlock" break --force busy
     ends
     # The sanitizers cannot run without /proc, so it is there when dlock starts and when it exits.
     family orphan $1 --mount sh -c 'exec "$dlock" --lease 600 --grace 300 "$0" sh -c \

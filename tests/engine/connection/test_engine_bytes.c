@@ -197,7 +197,7 @@ TEST(a_break_is_sent_again_only_if_nothing_of_it_has_left)
         world->password = "secret";
         world->one_byte = left == 0;
         factory = world_open(world, &config);
-        world_hold(world, "k", 10000);
+        model_set(world, world->database, "k", 1, "dl1-0123456789abcdef0123456789abcdef", 10000);
         if (left != 0) {
             world_fault(world, FAULT_CLOSE_AFTER, DLOCKI_COMMAND_BREAK);
         } else {

@@ -40,7 +40,9 @@ check_actions() {
         eval 'run 60 "$dlock" status "$key"; says ":$(pid_of first) sh" && says "waiting  1"'
     check 'the waiter is next' eval 'leaves first && holds second'
     check 'its fence is larger' [ "$(fence_of second)" -gt "$(fence_of first)" ]
+    until_true 30 eval 'run 60 "$dlock" status "$key"; says ":$(pid_of second) sh"'
     run 60 "$dlock" break "$key"
+    check 'break: names the holder' says ":$(pid_of second) sh, owner dl1-"
     check 'break: ends its command' exits second 75
     check_killed_dlock
     check_nesting

@@ -215,7 +215,7 @@ TEST(a_factory_may_be_closed_in_its_own_event, LIVE)
 
 /* ---------------------------------------------------------------------------- a key with data */
 
-/* Values without an expiry, and whether dlock_break may take them for a lock. */
+/* Values, and whether dlock has stored them. Another library's token may as well be data. */
 static const struct {
     const char *value;
     bool is_owner;
@@ -228,13 +228,15 @@ static const struct {
     {"", false},
     {"ORDER-2026-000000042", false},
     {"dl1-0123456789abcdef0123456789ABCDEF", true},
-    {"0123456789abcdef0123456789abcdef", true},                             /* redis-py */
-    {"0123456789abcdef0123456789abcdef01234567", true},
-    {"6ba7b810-9dad-11d1-80b4-00c04fd430c8", true},
-    {"host.example_4711_6ba7b8109dad11d180b400c04fd430c8", true},
-    {"q83vEjRWeJCrze8SNFZ4kA==", true},                                     /* redsync */
-    {"q83vEjRWeJCrze8SNFZ4kA", true},
-    {"aB3dE6gH9jK2mN5pQ8sT", true},
+    {"dl1-00000000000000001797617462456000", true},    /* shared */
+    {"dl1-0123456789abcdef0123456789abcde", false},
+    {"dl1-0123456789abcdef0123456789abcdef0", false},
+    {"dl1-0123456789abcdef0123456789abcdeg", false},
+    {"dl2-0123456789abcdef0123456789abcdef", false},
+    {"alice@example.org", false},
+    {"0123456789abcdef0123456789abcdef", false},       /* redis-py */
+    {"6ba7b810-9dad-11d1-80b4-00c04fd430c8", false},
+    {"q83vEjRWeJCrze8SNFZ4kA==", false},               /* redsync */
 };
 
 TEST(data_at_the_key_is_named_and_never_broken, LIVE)
@@ -260,8 +262,9 @@ TEST(data_at_the_key_is_named_and_never_broken, LIVE)
             assert_int_equal(error.code, DLOCK_REFUSED);
             assert_non_null(strstr(error.text, "DEL"));
         }
-        server_do(&live->server, "SET k paid PX 100000");   /* what expires is a lock */
-        assert_true(dlock_break(live->factory, "k", 0, &error));
+        freeReplyObject(server_command(&live->server, "SET k %s PX 100000", values[i].value));
+        assert_int_equal(dlock_break(live->factory, "k", 0, &error), values[i].is_owner);
+        assert_int_equal(server_integer(&live->server, "EXISTS k"), !values[i].is_owner);
     }
     live_end(live);
 }

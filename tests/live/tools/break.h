@@ -136,7 +136,7 @@ TEST(break_of_a_free_key_is_false_and_ok, LIVE)
     live_end(live);
 }
 
-TEST(break_takes_a_foreign_lock_and_serves_who_waits, LIVE)
+TEST(a_forced_break_takes_a_foreign_lock_and_serves_who_waits, LIVE)
 {
     static const struct {
         const char *value;
@@ -154,14 +154,14 @@ TEST(break_takes_a_foreign_lock_and_serves_who_waits, LIVE)
         dlock_options waits = {.wait_ms = DLOCK_FOREVER, .retry_delay_ms = 100000};
         freeReplyObject(
             server_command(&live->server, "SET k %b PX 100000", cases[i].value, cases[i].length));
-        assert_true(dlock_break(live->factory, "k", 0, &error));
+        assert_true(dlock_break_force(live->factory, "k", 0, &error));
         assert_int_equal(error.code, DLOCK_OK);
         assert_gone(&live->server, "k");
         freeReplyObject(
             server_command(&live->server, "SET k %b PX 100000", cases[i].value, cases[i].length));
         assert_true(dlock_acquire_start(live->factory, &lock, "k", &waits, tell, &told));
         loop_soon(live->factory, &live->server, "ZCARD {k}:queue", 1);
-        assert_true(dlock_break(live->factory, "k", 0, &error));
+        assert_true(dlock_break_force(live->factory, "k", 0, &error));
         int64_t start = now_ms();
         (void)loop_until(live->factory, &told.count, 1);
         assert_took(start, 0, 500);

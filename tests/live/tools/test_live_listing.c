@@ -683,25 +683,22 @@ TEST(a_label_costs_no_command)
     }
 }
 
-TEST(a_break_refuses_plain_data_unless_it_is_forced)
+TEST(a_break_refuses_other_values_unless_it_is_forced)
 {
-    static const char *const data[] = {"{\"user\":1}",   "[1,2]",     "<p>page</p>",   "{}",
-                                       "a:1:{i:0;i:1;}", "user|i:1;", "\x80\x04K\x01."};
-    static const char *const tokens[] = {"1", "web1:4242", "1797617462.456",
-                                         "{0b5c6f3e-6a52-4c1e-9d0c-2f1b7f5e8a11}"};
+    static const char *const values[] = {"{\"user\":1}", "1742", "web1:4242",
+                                         "0b5c6f3e-6a52-4c1e-9d0c-2f1b7f5e8a11"};
     for (int set_up = 0; set_up < SET_UPS; set_up += QUORUM) {
         begin(set_up);
-        for (size_t i = 0; i < COUNT(data) + COUNT(tokens); i++) {
-            bool is_data = i < COUNT(data);
+        for (size_t i = 0; i < COUNT(values); i++) {
             for (int node = 0; node < nodes.count; node++) {
-                assert_done(nodes_ask(&nodes, node, NULL, 0, "SET k %s EX 1000",
-                                      is_data ? data[i] : tokens[i - COUNT(data)]));
+                assert_done(nodes_ask(&nodes, node, NULL, 0, "SET k %s EX 1000", values[i]));
             }
-            assert_int_equal(dlock_break(factory, "k", 0, &error), !is_data);
-            if (is_data) {
-                assert_true(error.code == DLOCK_REFUSED && strstr(error.text, "--force") != NULL);
-                assert_true(dlock_break_force(factory, "k", 0, &error));
-            }
+            assert_false(dlock_break(factory, "k", 0, &error));
+            assert_int_equal(error.code, DLOCK_REFUSED);
+            assert_non_null(strstr(error.text, "--force"));
+            assert_non_null(strstr(error.text, "dlock_break_force"));
+
+            assert_true(dlock_break_force(factory, "k", 0, &error));
             assert_false(dlock_inspect(factory, "k", 0, NULL, NULL));
         }
         end();

@@ -48,6 +48,9 @@ TEST(a_break_says_whether_there_was_something_to_take)
     assert_int_equal(error.code, DLOCK_OK);
     earth.break_says = ":5\r\n";
     assert_true(dlock_break(factory, "keys", 3, NULL));
+    earth.break_says = "*3\r\n:1\r\n$0\r\n\r\n:1\r\n";   /* only the command asks for the holder */
+    assert_false(dlock_break(factory, "key", 0, &error));
+    assert_int_equal(error.code, DLOCK_PROTOCOL);
     earth.break_says = "-NOPERM x\r\n";
     assert_false(dlock_break(factory, "key", 0, &error));
     assert_int_equal(error.code, DLOCK_REFUSED);
