@@ -37,7 +37,7 @@ for target; do
     for source in "fuzz/$target".{cc,cpp,c}; do
         [ ! -f "$source" ] || break
     done
-    case $target in record | replay) continue ;; esac
+    [ "$target" != replay ] || continue
     objects=$work/$target.o
     libraries="$(static hiredis) -lpthread"
     compile "$source"

@@ -77,8 +77,7 @@ static FUZZ_PLAIN bool step_replies(char step)
  *  y how    randomness and descriptors are there, or not
  *  u how    answers on all connections               k n      steps skip the n newest connections
  *  L n      n other clients are ahead in each queue, so that a waiter steps out of a long one
- *  Z n v    in the next step with replies, the n-th number or status of each takes the edge v
- *  S n      what a real server says: only in fuzz/record.c */
+ *  Z n v    in the next step with replies, the n-th number or status of each takes the edge v */
 static void world_step(struct world *world, char step, struct fuzz_input *input)
 {
     if (step == 'd' || step == 'D') {
@@ -89,8 +88,6 @@ static void world_step(struct world *world, char step, struct fuzz_input *input)
         world->edge.is_due = true;
         world->edge.which = fuzz_byte(input);
         world->edge.value = fuzz_byte(input);
-    } else if (step == 'S' && world_recorder != NULL) {
-        world_recorder->says(world, input);
     } else if (step != 0 && strchr("sogenwtjyukL", step) != NULL) {   /* or the next byte may be */
         world_act(world, step, fuzz_byte(input));
     }

@@ -111,15 +111,6 @@ struct world {
     struct owner owners[OWNERS];   /* last: what is not in use is not cleared */
 };
 
-/* A real server behind the sockets, for the step S; only in fuzz/record.c. */
-struct recorder {
-    void (*sent)(const struct socket *socket, const void *bytes, size_t count);
-    void (*says)(struct world *world, struct fuzz_input *input);
-    void (*closed)(const struct socket *socket);
-};
-
-static const struct recorder *world_recorder;
-
 static inline bool sent_is_login(const struct sent *sent)
 {
     return sent->kind == DLOCKI_COMMAND_AUTH || sent->kind == DLOCKI_COMMAND_SELECT;
