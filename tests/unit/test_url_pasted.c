@@ -92,6 +92,7 @@ static const char *const equals[][2] = {
      "h?connect_timeout_ms=10000&command_timeout_ms=20"},
     {"h?connect_timeout_ms=&command_timeout_ms=0&client_name=a%20b", "h"},
     {"h?client_name=%00&wait=true&retry_delay=5&retry_jitter=5&max_idle_ms=5", "h"},
+    {"h?wait=yes&reconnect_timeout_ms=5", "h"},
     {"h?command_timeout_ms=1&command_timeout_ms=2", "h?command_timeout_ms=2"},
     {"h?timeout=5&connectTimeout=5&command_timeout=5&socket_timeout_ms=5", "h"},
 };
