@@ -34,7 +34,7 @@ static void renew(const struct takeover *takeover, dlock_factory *factory, dlock
 {
     const int fds[SYSTEM_WAIT_FDS] = {takeover->ending[0], -1, -1};
     int64_t lease_ms = takeover->settings->lease_ms;
-    int64_t due_at = takeover->valid_until - lease_ms + lease_ms / RENEWALS_PER_LEASE;
+    int64_t due_at = takeover->valid_until - dlocki_tool_left_at_renewal_ms(lease_ms);
     char byte;
 
     while (read(takeover->ending[0], &byte, 1) != 0 && dlock_is_acquired(lock)) {

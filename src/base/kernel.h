@@ -54,6 +54,7 @@ typedef struct dlocki_kernel {
     /* Stands in for the TLS handshake of all connections, in tests without OpenSSL. Returns 0 when
      * it is complete, EAGAIN if the socket must become readable first, or another errno. */
     int (*shake)(void *context, int fd);
+    bool has_threads;   /* false: a test with a virtual clock runs dlocki_renewer_turn itself */
 } dlocki_kernel;
 
 /* Wakes a thread that polls. For an eventfd both descriptors are the same. */
