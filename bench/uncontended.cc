@@ -24,7 +24,7 @@
 
 #include "floors.h"
 #include "support.h"
-#include "tests/harness/certificates.h"
+#include "support/secured.h"
 
 #include <algorithm>
 #include <functional>
@@ -99,27 +99,7 @@ private:
 
 /* ------------------------------------------------------------------------------------- TLS */
 
-/* The server's other port, and whom to trust there. */
-struct secured {
-    certificate authority = {};
-    certificate its = {};
-    int port = port_find();
-
-    bool make()
-    {
-        return certificate_make(&authority, nullptr, "authority", -1, 1) &&
-               certificate_make(&its, &authority, "IP:127.0.0.1", -1, 1);
-    }
-    std::vector<std::string> options() const
-    {
-        return {"--tls-port",         std::to_string(port),
-                "--tls-cert-file",    its.file,
-                "--tls-key-file",     its.key_file,
-                "--tls-ca-cert-file", authority.file,
-                "--tls-auth-clients", "no"};
-    }
-    std::string url() const { return "rediss://127.0.0.1:" + std::to_string(port); }
-};
+using bench::secured;
 
 /* What dlock says to take a lock and to give it back, said by OpenSSL alone. */
 class bare_tls {
