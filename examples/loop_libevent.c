@@ -66,7 +66,6 @@ static void on_acquired(dlock_lock *lock, bool answer, void *user)
 /* Everybody lines up. */
 static void arrive(struct crowd *crowd)
 {
-    /* Each lock is held only for a moment. For work that may outlast the lease, add auto_renew. */
     dlock_options options = {.wait_ms = DLOCK_FOREVER};
     for (size_t i = 0; i < crowd->setting->locks; i++) {
         struct waiter *waiter = &crowd->waiters[i];

@@ -94,7 +94,6 @@ static int give_back(struct crowd *crowd)
 /* Everybody lines up. A start that answers false has said all: its callback never runs. */
 static void arrive(struct crowd *crowd, dlock_factory *factory)
 {
-    /* Each lock is held only for a moment. For work that may outlast the lease, add auto_renew. */
     dlock_options options = {.wait_ms = DLOCK_FOREVER};
     for (size_t i = 0; i < crowd->setting->locks; i++) {
         struct waiter *waiter = &crowd->waiters[i];

@@ -40,7 +40,7 @@ static void work(const struct job *job, const dlock_lock *seat)
 static void *run_job(void *argument)
 {
     struct job *job = argument;
-    dlock_options options = {.holders = job->gpus, .wait_ms = 60000, .auto_renew = true};
+    dlock_options options = {.holders = job->gpus, .wait_ms = 60000};
     DLOCK_SCOPED(seat);
     if (dlock_acquire(job->factory, &seat, "gpus", &options)) {
         work(job, &seat);

@@ -31,7 +31,7 @@ static void work(int /* shard */, uint64_t /* fence */)
 
 static void serve(const dlock::factory *locks, int shard)
 {
-    const auto options = dlock::options().renew().wait_forever().cancel_token(ended);
+    const auto options = dlock::options().wait_forever().cancel_token(ended);
     while (!dlock_token_is_cancelled(&ended)) {
         if (dlock::lock lock = locks->acquire("service:" + std::to_string(shard), options)) {
             std::printf("shard %d: begins\n", shard);
