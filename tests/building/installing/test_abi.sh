@@ -17,8 +17,8 @@ fails_with() { is "$status" 1 && says "$1" && says "$2"; }
 # keep NAME: stores the library, and a program that is compiled with its header, in that folder.
 keep() {
     mkdir "$1"
-    cp build/abi/libdlock.so "$1/libdlock.so.0"
-    ${CC:-cc} -iquote src -iquote . -o "$1/program" "$work/opens.c" "$1/libdlock.so.0"
+    cp build/abi/libdlock.so "$1/libdlock.so.1"
+    ${CC:-cc} -iquote src -iquote . -o "$1/program" "$work/opens.c" "$1/libdlock.so.1"
 }
 cat >"$work/opens.c" <<'END'
 #include "dlock.h"

@@ -45,7 +45,7 @@ inspect() {
         "$(sed -n 's/^[A-Z].*[ *]\(dlocki\?_[a-z_]*\)(.*/\1/p' "$work/public.h" | sort -u)"
 
     run 60 readelf -drW "$2"
-    check "$1: has the SONAME" says '[libdlock.so.0]'
+    check "$1: has the SONAME" says '[libdlock.so.1]'
     check "$1: needs no shared hiredis" eval '! says libhiredis'
     check "$1: has TLS" says '[libssl.so'
     check "$1: cannot call another copy of dlock" eval '! says " dlock"'
@@ -86,7 +86,7 @@ check 'make uninstall: leaves no file and no link' is "$(find "$work/prefix" ! -
 checkout=$copy
 typed "ldconfig() { /sbin/ldconfig -nv '$work/root/usr/local/lib'; }
     $(block docs/shared-library.md 'make library')"
-check "the page's commands install the library" eval "is $status 0 && says 'libdlock.so.0 ->'"
+check "the page's commands install the library" eval "is $status 0 && says 'libdlock.so.1 ->'"
 
 locks 'make library, not installed' "cc -I'$copy' program.c -L'$copy/build' -ldlock
     LD_LIBRARY_PATH='$copy/build' ./a.out"

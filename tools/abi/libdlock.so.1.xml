@@ -1,4 +1,4 @@
-<abi-corpus version='2.1' soname='libdlock.so.0'>
+<abi-corpus version='2.1' soname='libdlock.so.1'>
   <elf-function-symbols>
     <elf-symbol name='dlock_abandon' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
     <elf-symbol name='dlock_acquire' type='func-type' binding='global-binding' visibility='default-visibility' is-defined='yes'/>
