@@ -160,8 +160,9 @@ def test_close_during_other_calls(server, threads):
 
 
 def test_a_dropped_lock_is_released(locks, server):
+    lock = locks.acquire("key")
     with pytest.warns(RuntimeWarning, match="was released"):
-        locks.acquire("key")
+        del lock
     until(server.is_free)
 
     lock = dlock.Locks(server.url).acquire("key")

@@ -30,8 +30,9 @@ def test_the_thread_ends_with_the_lock(locks, server):
 
     with locks.acquire("key", on_lost=losses.append) as released:
         assert watchers()
+    dropped = locks.acquire("dropped", on_lost=losses.append)
     with pytest.warns(RuntimeWarning, match="was released"):
-        locks.acquire("dropped", on_lost=losses.append)
+        del dropped
     until(lambda: not watchers())
 
     closed = locks.acquire("key", on_lost=losses.append)
