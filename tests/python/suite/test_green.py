@@ -159,3 +159,18 @@ def test_an_exception_in_the_hub_stops_no_wait(server, first, end):
             assert green.wait(timeout=PATIENCE), "a watcher is left"
     """)
     assert end == "SystemExit" or "RuntimeError: from the handler" in errors
+
+
+@pytest.mark.parametrize("first", SET_UPS)
+def test_each_greenlet_keeps_the_lock_that_it_discards(server, first):
+    server.run(first=first, code="""
+        def work(key):
+            if locks.acquire(key):
+                id(locks.acquire("passed" + key))
+
+        keys = [f"key{number}" for number in range(20)]
+        for greenlet in [green.spawn(work, key) for key in keys]:
+            (getattr(greenlet, "get", None) or greenlet.wait)()
+        until(lambda: not any(locks.locked("passed" + key) for key in keys))
+        assert all(map(locks.locked, keys))
+    """)
