@@ -40,15 +40,33 @@ def task(request):
     }[request.param]
 
 
-def test_above_a_task_it_warns(locks, task):
-    with pytest.warns(RuntimeWarning, match=r"bill\(\) without the lock.* above `def`") as given:
+def test_above_a_task_it_raises(locks, task):
+    with pytest.raises(TypeError, match=r"bill\(\) without the lock.* above `def`"):
         @locks.lock("key")
         @task
         def bill():
-            return locks.locked("key")
+            pass
+
+
+def test_it_raises_whatever_is_below_the_task(locks, task):
+    with pytest.raises(TypeError, match="without the lock"):
+        @locks.lock("key")
+        @task
+        @locks.lock("other")
+        def bill(order: int = 1):
+            return locks
+
+
+def test_a_local_task_may_be_wrapped_for_direct_calls_so_it_only_warns(locks, task):
+    @task
+    def bill():
+        return locks.locked("key")
+
+    with pytest.warns(RuntimeWarning, match=r"bill\(\) without the lock.* above `def`") as given:
+        locked_bill = locks.lock("key")(bill)
 
     assert [each.filename for each in given if each.category is RuntimeWarning] == [__file__]
-    assert bill()
+    assert locked_bill()
 
 
 def test_below_a_task_it_locks(locks, task):
