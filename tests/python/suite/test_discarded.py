@@ -7,8 +7,8 @@ import gc
 import inspect
 import itertools
 import queue
+import sys
 import textwrap
-import types
 import warnings
 import weakref
 
@@ -139,9 +139,10 @@ def test_a_discarded_lock_stays_held_until_the_close(locks, server, form):
     "with contextlib.suppress(dlock.Busy): held = [locks.acquire(key) for _ in 'ab']",
     "with contextlib.suppress(KeyError): locks.acquire(key), fails()",
     "with contextlib.suppress(AttributeError): locks.acquire(key).misspelt",
+    "with contextlib.suppress(TypeError): locks.acquire(key) < 1",
     "held = []; held.extend(map(locks.acquire, [key])); held.clear()",
     "held = {}; held.update(zip('aa', map(locks.acquire, [key, key + '2'])))",
-    "for _ in [held := []]: held.extend(map(locks.acquire, [key])); del held; break",
+    "box = [[]]\nfor _ in [0, box[0]]: box.pop().extend(map(locks.acquire, [key])); break",
     "first, second = locks.acquire_all([key, key + '2'])",
     "stream(await locks.acquire_async(key))",
     "await asyncio.wait([asyncio.ensure_future(awaits(key))])",
@@ -181,18 +182,25 @@ def test_a_lock_that_a_function_in_c_has_released_is_not_kept(locks):
 
 
 def test_another_function_at_the_same_address_and_offset_keeps_nothing(locks, server):
-    def acquire(owner):
-        owner.mutex.acquire()
+    def acquire(get):
+        get().acquire()
 
-    def drop(owner):
-        owner.mutex.clear()
+    def drop(get):
+        get().__repr__()
 
     def work(key):
-        mutexes = [locks.lock(key)]
-        acquire(types.SimpleNamespace(mutex=mutexes[0]))
-        drop(types.SimpleNamespace(mutex=mutexes))
+        def get(take):
+            sys._getframe(1)  # allocates the caller's frame before another object gets its address
+            return take()
 
-    assert [str(each.message) for each in warnings_of(work, ["key"])] == [RELEASED]
+        mutexes = [locks.lock(key)]
+        first = functools.partial(get, lambda: mutexes[0])
+        last = functools.partial(get, mutexes.pop)
+        acquire(first)
+        drop(last)
+
+    given = warnings_of(work, [f"key{number}" for number in range(ROUNDS)])
+    assert [str(each.message) for each in given] == [RELEASED] * ROUNDS
 
 
 def test_another_frame_of_the_same_function_keeps_nothing(locks, server):
@@ -204,7 +212,7 @@ def test_another_frame_of_the_same_function_keeps_nothing(locks, server):
         mutexes = [locks.lock(key)]
         paused = call([mutexes[0].acquire])
         next(paused)
-        next(call([mutexes.clear]))
+        next(call([mutexes.pop().__repr__]))
 
     assert [str(each.message) for each in warnings_of(work, ["key"])] == [RELEASED]
 
@@ -213,7 +221,7 @@ def test_a_cycle_that_is_collected_at_the_same_place_keeps_nothing(locks, server
     def work(key):
         cycle = [locks.lock(key)]
         cycle.append(cycle)
-        steps = [gc.collect, cycle[0].acquire]
+        steps = [functools.partial(gc.collect), functools.partial(cycle[0].acquire)]
         del cycle
         gc.disable()
         try:
@@ -222,7 +230,8 @@ def test_a_cycle_that_is_collected_at_the_same_place_keeps_nothing(locks, server
         finally:
             gc.enable()
 
-    assert [str(each.message) for each in warnings_of(work, ["key"])] == [RELEASED]
+    with locks.lock("other"):  # or the collector would clear the reference to the holder's thread
+        assert [str(each.message) for each in warnings_of(work, ["key"])] == [RELEASED]
 
 
 def test_a_caller_without_a_frame_can_acquire(locks):
