@@ -4,6 +4,7 @@
 #include "stress/sim/world/fleet.h"
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/quorum.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 static void hinder_each(struct world *world, int client, int server, int64_t until, bool disturbs)
@@ -45,7 +46,8 @@ static bool is_cut_off(const struct client *client, int server, int64_t since, b
 {
     const struct world *world = client->world;
     if (client->busy > 0 || client->hindered_until[server] >= since ||
-        client->dialled_at[server][0] + SECOND >= since) {   /* it could not connect again */
+        client->dialled_at[server][0] + slewed_most(world, SECOND) >=
+            since) { /* it could not connect again */
         return true;
     }
     if (silence_counts && client->silenced_until[server] >= most(since, 1)) {

@@ -3,11 +3,17 @@
  * lease is 4 s or more, even if the failover is stuck or aborted. */
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/checks/excuses.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
 
 enum { PAUSE_US = 2050000 };   /* clocks drift */
+
+static int64_t pause_us(const struct world *world)
+{
+    return slewed_most(world, PAUSE_US);
+}
 
 void pause_until(struct client *client, int64_t until)
 {
@@ -51,11 +57,11 @@ void warning_read(struct world *world, struct socket *socket)
     }
     if (client->paused_for != warnings->attempt && client->paused_until > 0 &&
         world->now < client->paused_until + SECOND) {
-        hinder(world, client->number, 0, world->now + PAUSE_US);
+        hinder(world, client->number, 0, world->now + pause_us(world));
     }
     client->paused_for = warnings->attempt;
-    client->warned_until[socket->server - SENTINEL] = world->now + PAUSE_US;
-    pause_until(client, world->now + PAUSE_US);
+    client->warned_until[socket->server - SENTINEL] = world->now + pause_us(world);
+    pause_until(client, world->now + pause_us(world));
     warnings->first_ends = socket->heard < warnings->last_ends ? warnings->first_ends : 0;
 }
 

@@ -13,6 +13,7 @@
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 enum {
@@ -151,7 +152,8 @@ static void judge_slow_login(struct world *world, const struct socket *socket)
     bool logs_in = route->logs_in_slowly && world->now >= socket->connects_at &&
                    socket->heard == 0 && !route->has_lock_commands;
     bool is_given_up = socket->given_up_at != 0 || socket->session.is_parked;
-    bool is_early = is_given_up && world->now < socket->connects_at + TIMEOUT_US;
+    bool is_early =
+        is_given_up && world->now < socket->connects_at + slewed_least(world, TIMEOUT_US);
     bool has_moved = route->address.generation < world->names.pods[route->address.pod].generation;
     bool is_unlisted =
         route->wrong_since > 0 || (route->is_outdated && world->now >= route->vouched_at);
@@ -267,7 +269,7 @@ static bool is_kept(const struct world *world, const struct hand *hand)
 static bool is_lost_by_dissent(const struct world *world, const struct hand *hand)
 {
     int64_t dissent_at = hand->client->knowledge.dissent_at;
-    return dissent_at > 0 && world->now < dissent_at + DISSENT_US &&
+    return dissent_at > 0 && world->now < dissent_at + slewed_most(world, DISSENT_US) &&
            hand->options.expiry_ms < SURVIVES_MS;
 }
 
@@ -276,8 +278,8 @@ void judge_harm_loss(struct world *world, const struct hand *hand)
     const dlock_options *options = &hand->options;
     judge_replica_denial(world, hand);
 
-    bool is_overdue =
-        options->max_hold_ms > 0 && world->now >= hand->known_at + options->max_hold_ms * MS;
+    bool is_overdue = options->max_hold_ms > 0 &&
+                      world->now >= hand->known_at + slewed_least(world, options->max_hold_ms * MS);
     bool renews = hand->doing == HOLDING && hand->renews && !is_overdue;
     int64_t since = most(hand->known_at, world->now - options->expiry_ms * MS);
     if (!renews || !is_kept(world, hand) || !is_connected(world, hand, since)) {

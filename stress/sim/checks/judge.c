@@ -24,6 +24,7 @@
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/checks/releases.h"
 #include "stress/sim/faults/passwords.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -110,7 +111,8 @@ void judge_giver_up(struct world *world, const struct socket *socket)
 
     /* A parked socket may still lead to a stranger that has since left the master's address. */
     bool is_master = socket->host == world->fleet.master && socket->stranger_at != socket->host;
-    bool abandoned = !socket->used && world->now - socket->dialled_at >= ABANDONED_US;
+    bool abandoned =
+        !socket->used && world->now - socket->dialled_at >= slewed_least(world, ABANDONED_US);
     if (world->fleet.stands && is_master && net_is_sound(socket) && !abandoned &&
         socket->route.role != ROLE_SCOUT && socket->connects_at > world->strict_at &&
         !client->hurries) {
@@ -179,18 +181,21 @@ static void judge_leftovers(struct client *client)
 
 /* Clocks may run 1 % apart. So a grant is dated the less well, the longer ago the server was heard:
  * after 50 leases that is half of one, and the client has to ask. It has less than that for sure,
- * because it loses a little on the way, too. Who has waited for long has to ask in any case, and so
- * has a client with replicas, with a label, or with several servers, and one that has followed a
- * name to another address, or has waited for a sentinel, since it was refused. */
+ * because it loses a little on the way, too. A renewed lock allows for a tenth, so it has to ask
+ * ten times as soon. Who has waited for long has to ask in any case, and so has a client with
+ * replicas, with a label, or with several servers, and one that has followed a name to another
+ * address, or has waited for a sentinel, since it was refused. */
 static bool can_be_dated(const struct hand *hand)
 {
     const struct world *world = hand->client->world;
-    bool brief = world->now - hand->began_at > STOOD_MS * MS * 49 / 50 &&
+    int64_t span_us = world->now - hand->refused_at;
+    int64_t doubt_us = span_us / (hand->options.auto_renew ? 10 : 100) + slew_us(world, span_us);
+    bool brief = world->now - hand->began_at > slewed_least(world, STOOD_MS * MS * 49 / 50) &&
                  hand->options.expiry_ms > 2 * BRIEF_MS;
     return !brief && world->factory_count == world->server_count && hand->client->replicas == 0 &&
            hand->options.label == NULL &&
            most(hand->client->knowledge.moved_at, hand->client->awaits_until) < hand->refused_at &&
-           world->now - hand->refused_at < 30 * hand->options.expiry_ms * MS;
+           doubt_us < hand->options.expiry_ms * MS * 3 / 10;
 }
 
 /* For a minute behind a failover a lock may be held that was given back. Whoever did so does not
@@ -234,6 +239,7 @@ void judge_client(struct client *client)
         if (hand->doing != IDLE) {
             judge_belief(client->world, hand);
             judge_renewal(hand);
+            judge_default_lease(hand);
         }
         judge_dropped(hand);
     }
@@ -396,10 +402,11 @@ static void judge_duration(struct world *world, const struct hand *hand, bool an
     bool persists = options->retry_count <= 0 || strstr(why->text, "the call may wait") != NULL;
     bool goes_on = hand->asks == ASKS_SEVERAL && !all_is_well(hand);
     int64_t slack_us = SLACK_US + (hand->asks == ASKS_SEVERAL ? 4 * longest_trip_us(world) : 0);
-    if (!answer && !is_final && persists && waited_us + waited_us / 100 < wait_us) {
+    int64_t drift_us = waited_us / 100 + slew_us(world, waited_us);
+    if (!answer && !is_final && persists && waited_us + drift_us < wait_us) {
         find(world, "client %d.%d waited %lld ms only", hand->client->number, hand->number,
              (long long)(waited_us / MS));
-    } else if (wait_us > 0 && waited_us - waited_us / 100 - slack_us > wait_us && !goes_on &&
+    } else if (wait_us > 0 && waited_us - drift_us - slack_us > wait_us && !goes_on &&
                !was_absent(world, hand)) {
         find(world, "client %d.%d waited %lld ms, with a wait_ms of %lld", hand->client->number,
              hand->number, (long long)(waited_us / MS), (long long)options->wait_ms);

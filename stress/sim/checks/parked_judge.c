@@ -12,6 +12,7 @@
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 /* ------------------------------------------------------------------------------------ late asks */
@@ -71,7 +72,7 @@ void judge_resumption(struct world *world, const struct socket *socket)
     bool is_first = world->clients[socket->client].parkings[socket->route.role] == 1;
     int64_t patience_us = is_first ? PATIENCE_FIRST_US : PATIENCE_MOST_US;
     int64_t silent_us = world->now - most(session->awaits_since, session->read_at);
-    if (session->awaits_since > 0 && silent_us > patience_us / 50 * 51) {
+    if (session->awaits_since > 0 && silent_us > slewed_most(world, patience_us / 50 * 51)) {
         find(world, "client %d resumes a socket that has been silent for %lld s", socket->client,
              (long long)(silent_us / SECOND));
     }

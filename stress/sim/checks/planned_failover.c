@@ -9,6 +9,7 @@
 #include "stress/sim/world/net.h"
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/checks/excuses.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 enum { ANNOUNCES_US = 1950000 };   /* clocks drift, and the announcement has to travel */
@@ -79,7 +80,8 @@ static bool leader_has_failed(const struct world *world)
 {
     const struct promise *promise = &world->maintenance.promise;
     return leader_absent_until(world) > promise->began_at ||
-           (promise->announced_at == 0 && world->now > promise->began_at + ANNOUNCES_US);
+           (promise->announced_at == 0 &&
+            world->now > promise->began_at + slewed_least(world, ANNOUNCES_US));
 }
 
 /* ---------------------------------------------------------------------------------- the promise */
@@ -232,7 +234,8 @@ void promise_hinder(struct world *world, int64_t until)
 void promise_lack(struct client *client, int64_t until)
 {
     struct world *world = client->world;
-    if (client->warned_at > 0 && until <= world->maintenance.promise.began_at + ANNOUNCES_US) {
+    if (client->warned_at > 0 &&
+        until <= world->maintenance.promise.began_at + slewed_least(world, ANNOUNCES_US)) {
         pause_until(client, until);
     } else {
         hinder(world, client->number, 0, until);

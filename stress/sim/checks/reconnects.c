@@ -1,5 +1,6 @@
 /* A client begins at most DIALS connections a second to each server. */
 #include "stress/sim/checks/reconnects.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -15,7 +16,7 @@ void judge_dial(struct client *client, int server)
 {
     struct world *world = client->world;
     int64_t *dialled = client->dialled_at[server];
-    if (dialled[0] > world->now - SECOND + SECOND / 50) {
+    if (dialled[0] > world->now - slewed_least(world, SECOND - SECOND / 50)) {
         find(world, "client %d begins more than %d connections to server %d in a second",
              client->number, DIALS, server);
     }

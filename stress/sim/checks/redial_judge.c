@@ -3,6 +3,7 @@
  * The numbers are repeated here, so that a change of the library cannot change the rule. */
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 enum { REDIALS = 5, RECOVERED_US = 3000000 };
@@ -26,13 +27,13 @@ static struct outage *outage_of(struct world *world, const struct socket *socket
 
 /* An outage is over after 30 s without a timeout, or when a socket has worked for 3 s. Clocks
  * drift, so the judge knows the client's count only between two bounds. */
-static void outage_end_after(struct outage *outage, int64_t needed_us, int64_t at_most_us,
-                             int64_t at_least_us)
+static void outage_end_after(const struct world *world, struct outage *outage, int64_t needed_us,
+                             int64_t at_most_us, int64_t at_least_us)
 {
-    if (at_most_us >= needed_us / 50 * 49) {
+    if (at_most_us >= slewed_least(world, needed_us / 50 * 49)) {
         outage->redials = 0;
     }
-    if (at_least_us >= needed_us / 50 * 51) {
+    if (at_least_us >= slewed_most(world, needed_us / 50 * 51)) {
         outage->redials_at_most = 0;
     }
 }
@@ -56,7 +57,7 @@ void redial_note_timeout(struct world *world, struct socket *socket)
     }
 
     int64_t rest_us = world->now - outage->timed_out_at;
-    outage_end_after(outage, PATIENCE_MOST_US, rest_us, rest_us);
+    outage_end_after(world, outage, PATIENCE_MOST_US, rest_us, rest_us);
     outage->timed_out_at = world->now;
 
     if (outage->unanswered_since == 0) {
@@ -84,7 +85,8 @@ bool redial_note_catch_up(struct world *world, const struct socket *socket)
 
     int redials = outage->redials_at_most;
     return redials >= REDIALS ||
-           silent_us < silence_seconds[REPLICAS_POSSIBLE][redials] * SECOND / 50 * 51;
+           silent_us <
+               slewed_most(world, silence_seconds[REPLICAS_POSSIBLE][redials] * SECOND / 50 * 51);
 }
 
 static enum replicas replicas_shown(struct outage *outage, const struct model_switches *switches)
@@ -136,7 +138,7 @@ void redial_note_read(struct world *world, struct socket *socket)
     }
     if (socket->proven) {
         int64_t works_since = socket->session.works_since;
-        outage_end_after(outage, RECOVERED_US, world->now - outage->caught_up_at,
+        outage_end_after(world, outage, RECOVERED_US, world->now - outage->caught_up_at,
                          works_since > 0 ? world->now - works_since : 0);
         outage->silent_since = 0;
     }
@@ -147,7 +149,7 @@ static bool may_abstain(const struct world *world, const struct socket *socket)
 {
     int64_t uptime_us = socket->connects_at - world->servers[socket->server].started_at;
     int64_t abstain_us = world->quorum.abstain_ms * MS;
-    return abstain_us > 0 && uptime_us < abstain_us * 51 / 50 + 2 * SECOND;
+    return abstain_us > 0 && uptime_us < slewed_most(world, abstain_us * 51 / 50) + 2 * SECOND;
 }
 
 static bool may_be_redial(const struct world *world, const struct socket *socket)
@@ -162,7 +164,8 @@ static bool times_out_within_reply(const struct world *world, const struct socke
 {
     const int64_t timeout_us = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * MS;
     int64_t waited_us = world->now - socket->session.sent_at;
-    bool is_due = waited_us >= timeout_us / 50 * 49 && waited_us <= timeout_us / 50 * 51;
+    bool is_due = waited_us >= slewed_least(world, timeout_us / 50 * 49) &&
+                  waited_us <= slewed_most(world, timeout_us / 50 * 51);
     return is_due && socket->down.stream.to > socket->down.stream.from;
 }
 
@@ -209,7 +212,7 @@ void judge_redial(struct world *world, const struct socket *socket)
 
     int64_t silent_us = world->now - outage->silent_since;
     int64_t needed_us = silence_seconds[socket->session.replicas][outage->redials] * SECOND;
-    if (silent_us < needed_us / 50 * 49) {   /* clocks drift */
+    if (silent_us < slewed_least(world, needed_us / 50 * 49)) {   /* clocks drift */
         find(world, "client %d begins redial %d after a silence of only %lld ms", socket->client,
              outage->redials + 1, (long long)(silent_us / MS));
     }

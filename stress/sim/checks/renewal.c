@@ -8,8 +8,14 @@
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/server.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 #include "stress/sim/faults/quorum_restart.h"
+
+enum {
+    SHORT_HOLD_US = 100000,   /* a lock with no lease named needs no inbox for this long */
+    NOTICE_TRIPS = 8          /* to connect, log in, subscribe, and renew with a new script */
+};
 
 /* ------------------------------------------------------------------------------ who believes it */
 
@@ -77,10 +83,15 @@ void judge_believers(struct world *world, const struct server *server, int lock)
     }
 }
 
+static int64_t half_lease_us(const struct hand *hand)
+{
+    return slewed_least(hand->client->world, hand->options.expiry_ms * MS / 2);
+}
+
 void judge_first_lease(struct world *world, const struct hand *hand)
 {
     if (all_is_well(hand) && !is_told_late(hand) &&
-        lock_safe_until(hand) < world->now + hand->options.expiry_ms * MS / 2 - SLACK_US) {
+        lock_safe_until(hand) < world->now + half_lease_us(hand) - SLACK_US) {
         find(world, "client %d.%d was told that lock%d is its own, and has it for a moment only",
              hand->client->number, hand->number, hand->key);
     }
@@ -117,7 +128,7 @@ bool renewal_is_under_way(const struct hand *hand)
     return hand->state == STATE_RENEW && (is_first || reconnects);
 }
 
-/* Renewed when a third of the lease has passed, and not for longer than max_hold_ms allows. */
+/* Renewed when a quarter of the lease has passed, and not for longer than max_hold_ms allows. */
 void judge_renewal(struct hand *hand)
 {
     struct world *world = hand->client->world;
@@ -125,18 +136,56 @@ void judge_renewal(struct hand *hand)
     int64_t valid_until =
         options->auto_renew && hand->doing == HOLDING ? lock_valid_until(hand) : 0;
     int64_t hold_us = options->max_hold_ms * MS;
+    int64_t longest_us = slewed_most(world, hold_us + options->expiry_ms * MS);
     if (valid_until == 0 || !all_is_well(hand)) {
         return;
     }
 
     if (hold_us == 0 && !renewal_is_under_way(hand) &&
-        lock_safe_until(hand) - world->now < options->expiry_ms * MS / 2 - SLACK_US) {
+        lock_safe_until(hand) - world->now < half_lease_us(hand) - SLACK_US) {
         find(world, "client %d.%d should have renewed its lock long ago", hand->client->number,
              hand->number);
     } else if (hold_us > 0 && !hand->extended &&
-               valid_until > hand->held_at + hold_us + options->expiry_ms * MS + SLACK_US) {
+               valid_until > hand->held_at + longest_us + SLACK_US) {
         find(world, "client %d.%d renews its lock for longer than max_hold_ms",
              hand->client->number, hand->number);
+    }
+}
+
+/* A holder without an inbox opens one after a short hold, and then renews once. */
+static void judge_break_notice(struct world *world, const struct hand *hand)
+{
+    bool is_broken = world->quorum.need > 0 ? hand->broken_at != 0
+                                            : hand->ousted && !is_confirmed(world, hand, 0);
+    int64_t since = most(hand->known_at + SHORT_HOLD_US, most(hand->ousted_at, hand->broken_at));
+    if (is_broken && world->now > since + NOTICE_TRIPS * longest_trip_us(world) + SLACK_US) {
+        find(world, "client %d.%d does not notice that lock%d was broken at %lld ms",
+             hand->client->number, hand->number, hand->key, (long long)(hand->ousted_at / MS));
+    }
+}
+
+/* dlock_release_after ends the renewals, even if it fails. One may be under way at the call, and a
+ * later check that the server still has the lock may round the lease up. */
+static void judge_renewal_end(struct world *world, const struct hand *hand)
+{
+    int64_t lease_us = hand->options.expiry_ms * MS;
+    if (lock_safe_until(hand) > most(hand->given_up_at + lease_us, hand->expires_by + SECOND)) {
+        find(world, "client %d.%d renews lock%d after dlock_release_after", hand->client->number,
+             hand->number, hand->key);
+    }
+}
+
+void judge_default_lease(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    if (!hand->names_no_lease || hand->doing != HOLDING || lock_valid_until(hand) == 0) {
+        return;
+    }
+
+    if (hand->given_up_at != 0) {
+        judge_renewal_end(world, hand);
+    } else if (world->only_breaks) {
+        judge_break_notice(world, hand);
     }
 }
 
@@ -150,6 +199,9 @@ void judge_step(struct hand *hand, enum state state)
         judge_wait_begins(hand);   /* the call may start again */
     }
     if (state == STATE_LOST) {
+        bool is_early = hand->ousted && hand->ousted_at < hand->known_at + SHORT_HOLD_US;
+        world->counts->defaults.early_breaks +=
+            world->only_breaks && hand->names_no_lease && is_early;
         judge_rolling_loss(world, hand);
         judge_paused_loss(world, hand, dlock_why(hand->lock)->text);
         judge_named_loss(world, hand);
@@ -164,7 +216,7 @@ void judge_step(struct hand *hand, enum state state)
                (!hand->struck || world->quorum.need > 0) && !hand->client->hurries &&
                !is_hindered(world, hand, world->now - expiry_us) &&
                (options->max_hold_ms == 0 ||
-                world->now < hand->known_at + options->max_hold_ms * MS)) {
+                world->now < hand->known_at + slewed_least(world, options->max_hold_ms * MS))) {
         find(world, "client %d.%d lost its lock, although nothing kept it from renewing it",
              hand->client->number, hand->number);
     }

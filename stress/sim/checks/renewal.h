@@ -12,6 +12,7 @@ void judge_believers(struct world *world, const struct server *server, int lock)
 /* After each turn of a client. judge_step is for a handle whose state has changed. */
 void judge_belief(struct world *world, struct hand *hand);
 void judge_renewal(struct hand *hand);
+void judge_default_lease(struct hand *hand);
 void judge_step(struct hand *hand, enum state state);
 
 /* An acquire has succeeded. */

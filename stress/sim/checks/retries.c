@@ -5,6 +5,7 @@
 #include "stress/sim/checks/sleeper.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/server.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 enum {
@@ -40,8 +41,9 @@ void judge_wait_begins(struct hand *hand)
 static void check_note(struct hand *hand, int64_t lease_us)
 {
     int64_t now = hand->client->world->now;
+    int64_t soonest_us = slewed_least(hand->client->world, lease_us - lease_us / 50);   /* drift */
     hand->checks += now >= hand->checks_from;
-    hand->checks_from = now + lease_us - lease_us / 50 - 3 * MS;   /* clocks drift and round */
+    hand->checks_from = now + soonest_us - 3 * MS;   /* clocks round */
 }
 
 /* With one attempt, dlock_acquire_all looks at a busy key again after a pause of its own. */
@@ -80,11 +82,13 @@ void judge_pause(struct world *world, struct server *server, struct hand *hand,
     } else if (counts || place == 0 || foreign || !heard) {
         pause = world->strict_at == 0 ? POLL_US : TROUBLED_US;
     } else {
-        hand->rests_until = world->now + least(pause, lease_us) * 49 / 50 - 5 * MS;
+        hand->rests_until =
+            world->now + slewed_least(world, least(pause, lease_us) * 49 / 50) - 5 * MS;
     }
     pause = least(pause + options->retry_jitter_ms * MS, lease_us);
     pause = place > 0 ? least(pause, waiter_check_us()) : pause;
-    hand->asks_by = world->now + pause + pause / 50 + slack_us + STAGGER_US * place;
+    hand->asks_by =
+        world->now + slewed_most(world, pause + pause / 50 + STAGGER_US * place) + slack_us;
 }
 
 /* The longest pause after an attempt that has failed without a refusal. */
@@ -112,7 +116,7 @@ void judge_failed_confirmation(struct world *world, struct hand *hand)
 {
     if (hand->state == STATE_CONFIRM) {
         int64_t pause_us = failure_pause_us(hand);
-        hand->wakes_by = world->now + pause_us + pause_us / 50 + ROUNDED_US;
+        hand->wakes_by = world->now + slewed_most(world, pause_us + pause_us / 50) + ROUNDED_US;
         hand->attempts = -1;
         return;
     }
@@ -138,7 +142,7 @@ void judge_pace(struct world *world, struct hand *hand, const struct scene *scen
     if (!scene->in_line || place == 0 || world->now >= hand->rests_until || !all_is_well(hand)) {
         return;
     }
-    *until = most(*until, world->now) + waiter_check_us() * 49 / 50;
+    *until = most(*until, world->now) + slewed_least(world, waiter_check_us() * 49 / 50);
     if (*until > world->now + EARLY_CHECKS * waiter_check_us()) {
         find(world, "client %d.%d looks after lock%d all the time", hand->client->number,
              hand->number, hand->key);
@@ -196,7 +200,7 @@ static void judge_pauses(struct world *world, const struct hand *hand)
     }
 
     int64_t waited_us = world->now - hand->began_at;
-    if (waited_us + waited_us / 100 + MS < due_ms * MS) {
+    if (slewed_most(world, waited_us + waited_us / 100) + MS < due_ms * MS) {
         find(world, "client %d.%d gave up after %lld ms, and its retries take %lld ms",
              hand->client->number, hand->number, (long long)(waited_us / MS), (long long)due_ms);
     }

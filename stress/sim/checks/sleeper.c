@@ -28,6 +28,7 @@
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/server.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 #include <stdlib.h>
@@ -122,7 +123,8 @@ static bool is_brief(struct world *world, const struct holder *holder, int64_t l
 {
     const struct hand *hand = hand_of(world, holder->owner);
     if (hand == NULL) {
-        return llabs(left_us - BRIEF_MS * MS) <= BRIEF_MS * MS / 100;
+        return llabs(left_us - BRIEF_MS * MS) <=
+               BRIEF_MS * MS / 100 + slew_us(world, BRIEF_MS * MS);
     }
     return hand->doing == ASKING && hand->options.expiry_ms > 2 * BRIEF_MS;
 }
@@ -145,7 +147,8 @@ static bool needs_hint(const struct hand *hand, const struct view *view, int64_t
     struct world *world = hand->client->world;
     int64_t left_us = fits_at - world->now;
     int64_t check_us = least(CHECK_US, hand->options.expiry_ms * MS);
-    bool checks_in_time = left_us + left_us / 100 + ROUNDED_US >= check_us - LATE_US;
+    bool checks_in_time =
+        slewed_most(world, left_us + left_us / 100) + ROUNDED_US >= check_us - LATE_US;
     bool has_lost_sharers =
         view->holders.shared && server_key(world, view->server, hand->key, "fence") == NULL;
     return !checks_in_time && view->dead < DEAD_TICKETS && !view->has_poller && !has_lost_sharers &&
@@ -279,6 +282,7 @@ static int64_t due_on(const struct hand *hand, int server, enum leniency lenienc
     }
 
     int64_t drift_us = world->pace_us[FAULT_DRIFT] != 0 ? (at - asked_at) / 100 : 0;
+    drift_us += slew_us(world, at - asked_at);
     if (leniency == WITH_FAULTS) {
         at = most(at, asks_wait_until(hand->client, server));
         at = most(at, hand->client->awaits_until) + hold_up_us(hand->client, asked_at);

@@ -4,6 +4,7 @@
  *
  * The line `stalls` of the summary shows the rate of these handshakes. */
 #include "stress/sim/world/net.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 static int64_t patience_us(int given_up)
@@ -62,7 +63,7 @@ void judge_handshake(struct world *world, const struct socket *socket)
         streak->next_at = world->now;
         streak->active_at = world->now;
     }
-    streak->next_at += patience_us(streak->count++);
+    streak->next_at += slewed_least(world, patience_us(streak->count++));
 }
 
 /* Once a server replies to commands, the client may replace its other sockets there too. */
@@ -86,7 +87,8 @@ void waste_note_end(struct world *world, const struct socket *socket)
 
     struct streak *streak = streak_of(world, socket);
     bool is_dead = sees_dead_paths(&world->clients[socket->client]) && path_is_dead(world, socket);
-    bool has_rested = world->now - streak->active_at >= PATIENCE_MOST_US / 50 * 49;
+    bool has_rested =
+        world->now - streak->active_at >= slewed_least(world, PATIENCE_MOST_US / 50 * 49);
     if (is_dead || has_rested || world->now >= socket->ends_at) {
         streak_restart(streak);
     }

@@ -4,6 +4,7 @@
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/world/kernel.h"
+#include "stress/sim/clients/default_leases.h"
 #include "stress/sim/world/world.h"
 
 void adoption_offer(const struct hand *hand)
@@ -20,7 +21,7 @@ void adoption_offer(const struct hand *hand)
                             .options = hand->options,
                             .fence = dlock_fence(hand->lock)};
     memcpy(offer->owner, dlock_owner(hand->lock), sizeof offer->owner);
-    offer->options.auto_renew = false;   /* a blocking call would start a thread for it */
+    offer->options.auto_renew = world->slew.ppm != 0;
     offer->options.max_hold_ms = 0;
     offer->options.on_lost = NULL;
     taker->hands[0].acts_at = world->now + pick(world, hand->options.expiry_ms * MS);
@@ -57,10 +58,12 @@ bool adoption_try(struct hand *hand)
     }
     hand->key = offer.key;
     hand->options = offer.options;
+    default_lease_draw(hand);
     hand_prepare(hand, ASKS_ADOPTION);
+    const dlock_options options = call_options(hand);
     kept = kept_until(world, &world->servers[hand->server], hand->key, offer.owner);
-    answer = dlock_adopt(hand_factory(hand), hand->lock, lock_name(hand->key), offer.owner,
-                         &hand->options);
+    answer =
+        dlock_adopt(hand_factory(hand), hand->lock, lock_name(hand->key), offer.owner, &options);
     world->counts->adopted += answer;
     judge_adoption(hand, &offer, kept, dlock_why(hand->lock)->code);
     hand_told(hand->lock, answer, hand);

@@ -18,6 +18,7 @@
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/checks/releases.h"
 #include "stress/sim/faults/cut_releases.h"
+#include "stress/sim/clients/default_leases.h"
 #include "stress/sim/world/world.h"
 
 #include <setjmp.h>
@@ -99,7 +100,7 @@ static dlock_options draw_options(struct hand *hand)
         options.retry_delay_ms = client->expiry_scale_ms / 4;   /* who polls fills the trace */
     }
     options.no_fence = one_in(world, 8);
-    options.auto_renew = !client->blocks && one_in(world, 3);   /* else it starts a thread */
+    options.auto_renew = !client->blocks && one_in(world, 3);   /* see can_renew */
     if (options.auto_renew && world->maintenance.is_alone && client->expiry_scale_ms >= SLOW_MS &&
         one_in(world, 4)) {
         options.expiry_ms = SURVIVES_MS;
@@ -165,6 +166,7 @@ static void hand_hold(struct hand *hand)
         world->long_work_us += most(hand->leave_at, hand->acts_at) - world->now;
     }
     job_draw(hand);
+    default_lease_hold(hand);
 }
 
 /* After a dlock_release_after has failed, the handle still has its lock, and must not be freed. */
@@ -197,7 +199,9 @@ void hand_told(dlock_lock *lock, bool answer, void *user)
     if (was == LEAVING && !answer && releases_again(hand)) {
         hand->doing = HOLDING;   /* the same call may be made again */
         hand->leave_at = 0;
-        hand_rest(hand, 0, scale_us / 4);
+        bool has_ended_renewal = hand->given_up_at != 0;
+        world->counts->defaults.failed_delays += has_ended_renewal;
+        hand_rest(hand, 0, has_ended_renewal ? hand->options.expiry_ms * MS : scale_us / 4);
         return;
     }
     if (was == LEAVING && answer) {
@@ -272,6 +276,14 @@ dlock_factory *hand_factory(const struct hand *hand)
     return hand->client->factories[hand->server % hand->client->world->factory_count];
 }
 
+static const char *renewal_text(const struct hand *hand)
+{
+    if (hand->names_no_lease) {
+        return ", no lease named";
+    }
+    return hand->options.auto_renew ? ", auto_renew" : "";
+}
+
 void hand_prepare(struct hand *hand, enum asks asks)
 {
     static const char *const verbs[] = {"acquire", "acquire_all", "adopt"};
@@ -283,6 +295,8 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->limit =
         hand->options.holders == DLOCK_SHARED ? UNLIMITED : (int)most(1, hand->options.holders);
     client->hurries = client->hurries || hand->options.expiry_ms < QUICK_MS;
+    client->has_renewer = client->has_renewer || (client->blocks && hand->options.auto_renew);
+    hand->given_up_at = 0;
     hand->refusals = 0;
     hand->refusers = 0;
     hand->outvoted_at = NEVER;
@@ -317,7 +331,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
          (int)hand->options.holders, (int)hand->options.margin_ms, (int)hand->options.expiry_ms,
          (int)hand->options.wait_ms, (int)hand->options.retry_count,
          (int)hand->options.retry_delay_ms, hand->options.no_queue ? ", no_queue" : "",
-         hand->options.no_fence ? ", no_fence" : "", hand->options.auto_renew ? ", auto_renew" : "",
+         hand->options.no_fence ? ", no_fence" : "", renewal_text(hand),
          hand->options.fail_open ? ", fail_open" : "");
 }
 
@@ -332,6 +346,8 @@ static void hand_draw(struct hand *hand)
     }
 
     hand->options = draw_options(hand);
+    hand->options.auto_renew = hand->options.auto_renew || world->slew.ppm != 0;
+    default_lease_draw(hand);
     short_lease_draw(hand);
     if (world->permits != 0) {
         draw_sharing(world, &hand->options);
@@ -359,9 +375,10 @@ static void hand_ask(struct hand *hand)
         return;
     }
     hand_prepare(hand, ASKS_ONE);
+    const dlock_options options = call_options(hand);
     if (client->blocks) {
-        hand_told(hand->lock, dlock_acquire(factory, hand->lock, key, &hand->options), hand);
-    } else if (!dlock_acquire_start(factory, hand->lock, key, &hand->options, hand_done, hand)) {
+        hand_told(hand->lock, dlock_acquire(factory, hand->lock, key, &options), hand);
+    } else if (!dlock_acquire_start(factory, hand->lock, key, &options, hand_done, hand)) {
         find(world, "an acquire did not start: %s", dlock_why(hand->lock)->text);
     }
 }
@@ -410,6 +427,7 @@ static void hand_release_after(struct hand *hand, int64_t delay_ms)
     world->counts->delayed_releases++;
     hand->release.delayed_until = world->now + delay_ms * MS;
 
+    default_renewal_end(hand);
     judge_harm_delay(hand);
     judge_forgotten(hand);
     hand_told(hand->lock, dlock_release_after(hand->lock, delay_ms), hand);
@@ -449,6 +467,12 @@ static void hand_leave(struct hand *hand)
     may_forget = may_forget || short_lease_expires(hand);
     if (may_forget && handle_drop(hand)) {
         hand->doing = IDLE;
+        hand_rest(hand, 0, 2 * hand->options.expiry_ms * MS);
+        return;
+    }
+
+    if (default_lease_abandon(hand)) {
+        hand->leave_at = 0;
         hand_rest(hand, 0, 2 * hand->options.expiry_ms * MS);
         return;
     }
@@ -554,6 +578,7 @@ static void client_close(struct client *client, bool home)
 {
     struct world *world = client->world;
     client->busy++;
+    client->has_renewer = false;
     for (int i = 0; i < FACTORIES; i++) {
         if (client->factories[i] != NULL) {
             if (home) {

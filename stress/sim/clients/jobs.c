@@ -6,6 +6,7 @@
  *   - Each holder's attempt is larger than those before it, unless the server has lost data. */
 #include "stress/sim/clients/jobs.h"
 #include "stress/sim/checks/excuses.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -139,7 +140,8 @@ static bool finish(struct hand *hand, struct job *job)
     if (is_recorded && job->finishes == finishes) {
         call.ended_at = world->now;
         job->finish = call;
-        job->done_until = call.began_at + remember_ms * MS / 100 * 99 - 2 * MS;   /* clocks drift */
+        int64_t kept_us = slewed_least(world, remember_ms * MS / 100 * 99);   /* clocks drift */
+        job->done_until = call.began_at + kept_us - 2 * MS;
         world->counts->jobs_done++;
     }
     return is_recorded;

@@ -3,6 +3,7 @@
 #include "stress/sim/clients/client.h"
 #include "stress/sim/clients/handles.h"
 #include "stress/sim/clients/several.h"
+#include "stress/sim/clients/default_leases.h"
 #include "stress/sim/world/world.h"
 
 /* The first hand is prepared. The others get the same options, and keys in any order. */
@@ -23,18 +24,19 @@ void several_acquire(struct client *client)
         hand->server = first->server;
         hand->key = (first->key + i * step) % world->lock_count;
         hand->options = first->options;
+        hand->names_no_lease = first->names_no_lease;
         hand_prepare(hand, ASKS_SEVERAL);
         keys[i] = lock_name(hand->key);
     }
+    const dlock_options options = call_options(first);
     if (one_in(world, 16)) {
         const char *const twice[] = {keys[0], keys[0]};
-        if (dlock_acquire_all(hand_factory(first), client->locks, twice, 2, &first->options) ||
+        if (dlock_acquire_all(hand_factory(first), client->locks, twice, 2, &options) ||
             dlock_why(first->lock)->code != DLOCK_ARGUMENT) {
             find(world, "client %d may ask for one key twice", client->number);
         }
     }
-    answer =
-        dlock_acquire_all(hand_factory(first), client->locks, keys, (size_t)count, &first->options);
+    answer = dlock_acquire_all(hand_factory(first), client->locks, keys, (size_t)count, &options);
     client->blocked_at = world->now;
     for (int i = 0; i < count; i++) {
         hand_told(client->hands[i].lock, answer, &client->hands[i]);

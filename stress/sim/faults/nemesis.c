@@ -42,8 +42,8 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_LOOKUP) {
         return true;
     }
-    if (fault == FAULT_PASSWORD) {
-        return false; /* passwords_begin chooses its lives */
+    if (fault == FAULT_PASSWORD || fault == FAULT_SLEW) {
+        return false; /* passwords_begin and slew_begin choose their lives */
     }
     if (fault == FAULT_HANG) {
         return world->service.stands;

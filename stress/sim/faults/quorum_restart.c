@@ -3,6 +3,7 @@
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 /* Half of the lives with this fault have no other, because only then is every loss an error. */
@@ -30,12 +31,14 @@ void rolling_strike(struct world *world)
 {
     struct server *server = &world->servers[world->quorum.restarts++ % world->server_count];
     int64_t abstain_us = world->quorum.abstain_ms * MS;
-    int64_t next_at = world->now + abstain_us * 101 / 100 + SECOND + pick(world, SECOND);
+    int64_t next_at =
+        world->now + slewed_most(world, abstain_us * 101 / 100 + SECOND) + pick(world, SECOND);
     tell(world, "fault: rolling restart, server %d", server->number);
     world->strikes_at[FAULT_ROLLING] = next_at;
     server_reboot(world, server, 0);
     server_obey(world, server, 1, (const char *const[]){"FLUSHALL"});
-    server->abstains_until = world->now + abstain_us;
+    server->abstains_until =
+        server_true_time(world, server, server_clock(server, world->now) + abstain_us);
     judge_fences(world, server);
     for (int i = 0; i < world->client_count * HANDS; i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];

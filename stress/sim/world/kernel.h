@@ -34,8 +34,11 @@ int64_t client_next(const struct client *client);
 /* Waits until one of the factories has something to do, or for the time. */
 void client_drive(struct client *client, int64_t until);
 
-/* The same, but a client that blocks waits for the time alone. */
+/* The same, but a client that blocks waits for the time alone, or takes a turn of its renewer. */
 void client_rest(struct client *client, int64_t until);
+
+/* A client has one stack, so one that blocks can run the renewer of one factory only. */
+bool can_renew(const struct client *client);
 
 /* Waits for the time alone. */
 void client_work(struct client *client, int64_t until);

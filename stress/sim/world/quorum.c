@@ -8,6 +8,7 @@
 #include "stress/sim/world/server.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
 
 enum {
@@ -22,7 +23,8 @@ void quorum_restart(struct world *world, struct server *server, int64_t at)
     server->started_at = at;
     (void)snprintf(server->run_id, sizeof server->run_id, "%d%039lld", server->number,
                    (long long)llabs(at));
-    hinder(world, ALL, server->number, at + world->quorum.abstain_ms * MS * 51 / 50 + 3 * SECOND);
+    int64_t abstain_us = slewed_most(world, world->quorum.abstain_ms * MS * 51 / 50);
+    hinder(world, ALL, server->number, at + abstain_us + 3 * SECOND);
 }
 
 /* In some lives a minority is gone for good: it refuses connections, or never replies. */
@@ -268,8 +270,8 @@ void judge_quorum_command(struct world *world, struct server *server, const stru
 {
     struct hand *hand = hand_of(world, order->owner);
     const struct holder *held = holder_find(&scene->place->holders, order->owner);
-    if (order->command != COMMAND_GIVE_BACK &&
-        world->now - server->started_at < world->quorum.abstain_ms * MS * 99 / 100) {
+    int64_t abstain_us = slewed_least(world, world->quorum.abstain_ms * MS * 99 / 100);
+    if (order->command != COMMAND_GIVE_BACK && world->now - server->started_at < abstain_us) {
         find(world, "server %d is used, although it may have forgotten a lock", server->number);
     }
     if (order->command == COMMAND_GIVE_BACK && held != NULL) {

@@ -10,6 +10,8 @@
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/faults/passwords.h"
+#include "stress/sim/faults/slew.h"
+#include "stress/sim/clients/default_leases.h"
 #include "stress/sim/world/world.h"
 #include "tests/harness/random.h"
 
@@ -194,6 +196,8 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
 
     nemesis_begin(world);
     passwords_begin(world);
+    default_leases_begin(world, scale_ms);
+    slew_begin(world, longest_us);
     if (world->hot.stands) {
         hot_calm_draw(world);
     }
@@ -202,7 +206,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     outages_begin(world);
     for (int i = 0; i < world->server_count; i++) {
         server_begin(world, i);
-        world->servers[i].drift_ppm = draw_drift_ppm(world);
+        world->servers[i].drift_ppm = slew_server_ppm(world, i, draw_drift_ppm(world));
     }
     if (world->fleet.stands) {
         fleet_begin(world);
@@ -219,7 +223,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
         client->world = world;
         client->number = i;
         client->clock_ms = between(world, 1, 1000000000);
-        client->drift_ppm = draw_drift_ppm(world);
+        client->drift_ppm = slew_client_ppm(world, i, draw_drift_ppm(world));
         client->expiry_scale_ms = scale_ms;
         client_begin(world, i);
     }
