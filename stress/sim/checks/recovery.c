@@ -36,7 +36,7 @@ static bool obeys_a_dead_sentinel(const struct hand *hand)
 {
     const struct client *client = hand->client;
     const struct world *world = client->world;
-    for (int i = 0; i < SENTINELS && client->blocks; i++) {
+    for (int i = 0; i < SENTINELS && client->blocks && !client->has_renewer; i++) {
         bool is_gone = world->now < world->servers[SENTINEL + i].down_until;
         if (is_gone && hand->began_at < client->warned_until[i]) {
             return true;

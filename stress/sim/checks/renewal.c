@@ -228,7 +228,8 @@ void judge_forgotten_lock(const struct hand *hand)
 {
     struct world *world = hand->client->world;
     const struct client *client = hand->client;
-    if (hand->forgotten && hand->excused && hand->doing == HOLDING && !client->blocks &&
+    bool is_driven = !client->blocks || client->has_renewer;
+    if (hand->forgotten && hand->excused && hand->doing == HOLDING && is_driven &&
         (hand->options.auto_renew || hand->options.on_lost != NULL) &&
         knows_master_since(client) < world->now - HEARS_US && lock_valid_until(hand) > world->now &&
         !is_confirmed(world, hand, lock_valid_until(hand)) &&

@@ -100,7 +100,7 @@ static dlock_options draw_options(struct hand *hand)
         options.retry_delay_ms = client->expiry_scale_ms / 4;   /* who polls fills the trace */
     }
     options.no_fence = one_in(world, 8);
-    options.auto_renew = !client->blocks && one_in(world, 3);   /* see can_renew */
+    options.auto_renew = !client->blocks && one_in(world, 3);   /* else it moves callbacks */
     if (options.auto_renew && world->maintenance.is_alone && client->expiry_scale_ms >= SLOW_MS &&
         one_in(world, 4)) {
         options.expiry_ms = SURVIVES_MS;

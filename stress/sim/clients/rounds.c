@@ -106,7 +106,7 @@ static void rest_end(struct client *client)
     struct round_counts *counts = &client->world->counts->rounds;
     counts->rests++;
     counts->after_failure += client->rounds.has_met_fault;
-    counts->undriven += client->blocks;
+    counts->undriven += client->blocks && !client->has_renewer;
 
     client->rounds.rests_left--;
 }
