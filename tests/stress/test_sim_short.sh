@@ -16,6 +16,9 @@ for arguments in "--seeds $seeds" "--seeds $((seeds / 2)) --sentinels" '--seed 7
     # shellcheck disable=SC2086 # words
     run 300 "$sim" $arguments
     check "$arguments: no rule is broken" is "$status" 0
+    if [ "$arguments" = "--seeds $seeds" ]; then
+        check "$arguments: some locks name no lease" grep -q '^defaults  *[1-9]' "$out"
+    fi
 done
 
 echo "$passed passed, $failed failed"
