@@ -1,5 +1,5 @@
-/* chrony corrects a clock by running it up to a twelfth fast or slow. Only a renewed lock allows for
- * that, so these lives renew all locks. No rule of safety makes an exception for them. */
+/* chrony corrects a clock by running it up to a twelfth fast or slow. Only a renewed lock allows
+ * for that, so these lives renew all locks. No rule of safety makes an exception for them. */
 #ifndef SIM_SLEW_H
 #define SIM_SLEW_H
 
