@@ -109,8 +109,7 @@ bool handle_drop(struct hand *hand)
     judge_forgotten(hand);
     hand->dropped = *hand->lock;
     hand->dropped_until = lock_valid_until(hand) > 0 ? lock_safe_until(hand) : 0;
-    /* A lock that has been renewed may count as lost at its end, and then has no fence. */
-    hand->dropped_fence = hand->given_up_at == 0 ? dlock_fence(hand->lock) : 0;
+    hand->dropped_fence = dlock_fence(hand->lock);
     memset(hand->lock, 0, sizeof *hand->lock);
     world->counts->dropped++;
     return true;
