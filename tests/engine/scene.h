@@ -10,6 +10,7 @@ enum {
     SETTLE = 20,     /* enough for a few round trips, and less than any pause */
     LEASE = 10000,
     VALID = 9898,    /* LEASE less the margin for clock drift                 */
+    RENEWED_VALID = 8998,   /* the same for a lock that is renewed                */
     AGES = 1000000,
     ASK = DLOCKI_COMMAND_ASK,
     EXTEND = DLOCKI_COMMAND_EXTEND,

@@ -413,7 +413,7 @@ TEST(a_renewal_and_a_close_survive_a_forgotten_connection)
     for (int i = 0; i < 2 * REPLICAS; i++) {
         (void)warm_up(i / 2);
         struct call *call = holder_in(0, RENEWED);
-        freeze(LEASE - 500, ANY_SIDE);
+        freeze(RENEWED_VALID - 398, ANY_SIDE);
         run(LEASE);
         assert_yes(dlock_is_acquired(&call->lock), &call->lock);
         if (i % 2 == 1) {

@@ -5,12 +5,13 @@
 #include "tests/engine/callbacks/backlog.h"
 #include "tests/engine/callbacks/late_results.h"
 
-enum { A_QUARTER = EXPIRY / 4, ROW = 12 };
+/* Shorter than the time between two renewals, or their events would never end. */
+enum { A_FIFTH = EXPIRY / 5, ROW = 12 };
 
-static void take_a_quarter(struct call *call)
+static void take_a_fifth(struct call *call)
 {
     (void)call;
-    take_time(A_QUARTER);
+    take_time(A_FIFTH);
 }
 
 /* Each of them takes less than a lease, and all of them together several. */
@@ -20,7 +21,7 @@ static void a_row_of_answers(struct crowd *crowd)
     for (int i = 0; i < ROW; i++) {
         const char key[2] = {(char)('A' + i), 0};
         calls[i] = crowd_acquire(crowd, 0, key, i % 2 != 0 ? &renewed : &lengthy);
-        calls[i]->on_done = take_a_quarter;
+        calls[i]->on_done = take_a_fifth;
     }
     crowd_finish(crowd, calls[ROW - 1]);
     for (int i = 0; i < ROW; i++) {
@@ -37,7 +38,7 @@ static void a_row_of_extends(struct crowd *crowd)
         calls[i] = crowd_take(crowd, 0, key, &renewed);
     }
     for (int i = 0; i < ROW; i++) {
-        calls[i]->on_done = take_a_quarter;
+        calls[i]->on_done = take_a_fifth;
         extend(calls[i]);
     }
     crowd_finish(crowd, calls[ROW - 1]);
@@ -49,15 +50,15 @@ static void a_row_of_extends(struct crowd *crowd)
 
 static void a_row_of_losses(struct crowd *crowd)
 {
-    static const dlock_options short_lived = {.expiry_ms = A_QUARTER};
+    static const dlock_options short_lived = {.expiry_ms = A_FIFTH};
     struct call *calls[ROW];
     for (int i = 0; i < ROW; i++) {
         const char key[2] = {(char)('A' + i), 0};
         calls[i] = crowd_acquire(crowd, 0, key, &short_lived);
-        calls[i]->on_lost = take_a_quarter;
+        calls[i]->on_lost = take_a_fifth;
     }
     crowd_finish(crowd, calls[ROW - 1]);
-    take_time(A_QUARTER);
+    take_time(A_FIFTH);
     crowd_turn(crowd);
     for (int i = 0; i < ROW; i++) {
         assert_int_equal(calls[i]->lost, 1);
@@ -67,7 +68,7 @@ static void a_row_of_losses(struct crowd *crowd)
 static void a_row_of_events(struct crowd *crowd)
 {
     leave_a_backlog(crowd->factories[0]);
-    diary.takes_ms = A_QUARTER;
+    diary.takes_ms = A_FIFTH;
     crowd_turn(crowd);
     diary.takes_ms = 0;
     the_backlog_was_told();
@@ -77,7 +78,7 @@ static void a_row_of_events_told_by_calls(struct crowd *crowd)
 {
     dlock_lock lock = DLOCK_INIT;
     leave_a_backlog(crowd->factories[0]);
-    diary.takes_ms = A_QUARTER;
+    diary.takes_ms = A_FIFTH;
     assert_yes(dlock_acquire(crowd->factories[0], &lock, "x", &lengthy), &lock);
     while (diary.count < BACKLOG) {
         asks_what_is_there(crowd->factories[0], NULL);

@@ -105,7 +105,7 @@ TEST(a_lock_that_the_heir_lacks_is_lost_at_the_next_renewal)
     several_kill(HOME);
     world_flush(on(HOME));
     fail_over(HOME, HEIR);
-    run(LEASE / 3 + PAUSE);
+    run(LEASE / 4 + PAUSE);
     assert_int_equal(call->lost, 1);
     servers_end();
 }

@@ -3,6 +3,7 @@
 #include "tests/harness/scripted/fake_tls.h"
 
 enum { TIMEOUT = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS, STALL = 3000, LONG_LEASE = 30000 };
+enum { LONG_VALID = 26998 };   /* if it is renewed */
 
 static dlock_factory *tls_begin(const char *url)
 {
@@ -473,7 +474,7 @@ TEST(a_dead_path_is_replaced_at_the_first_timeout)
     seen_next(EXTEND);
     run(TIMEOUT + SETTLE);
 
-    assert_true(dlock_remaining_ms(&holder->lock) > LONG_LEASE - TIMEOUT);
+    assert_true(dlock_remaining_ms(&holder->lock) > LONG_VALID - SETTLE);
     scene_end();
 }
 
@@ -504,7 +505,7 @@ TEST(a_socket_that_had_worked_is_replaced_after_five_seconds)
     seen_next(EXTEND);
     run(5000 + BOUND);
 
-    assert_true(dlock_remaining_ms(&holder->lock) > LONG_LEASE - BOUND);
+    assert_true(dlock_remaining_ms(&holder->lock) > LONG_VALID - BOUND / 2);
     assert_int_equal(the_tls.handshakes, 2);
     scene_end();
 }
@@ -529,7 +530,7 @@ TEST(patience_costs_no_lease_that_new_connections_would_keep)
 {
     static const int64_t leases[] = {4000, 6000, LONG_LEASE};
     for (int i = 0; i < 3; i++) {
-        assert_true(survives_proxy(true, leases[i], leases[i] - 2000));
+        assert_true(survives_proxy(true, leases[i], leases[i] * 91 / 100 - 2000));
         for (int64_t outage_ms = 0; outage_ms < leases[i]; outage_ms += leases[i] / 40) {
             assert_true(survives_proxy(true, leases[i], outage_ms) ||
                         !survives_proxy(false, leases[i], outage_ms));
@@ -541,7 +542,7 @@ TEST(an_extend_in_the_second_half_of_a_lease_gets_a_new_socket)
 {
     dlock_factory *factory = connected();
     dlock_lock lock = DLOCK_INIT;
-    assert_true(dlock_acquire(factory, &lock, "k", NULL));
+    assert_true(dlock_acquire(factory, &lock, "k", &(dlock_options){.expiry_ms = LONG_LEASE}));
     proxy_swallows(LONG_LEASE / 2);
     while (dlock_remaining_ms(&lock) > LONG_LEASE / 2 - PAUSE - SETTLE) {
         assert_false(dlock_extend(&lock, 0));
@@ -690,7 +691,7 @@ TEST(a_parked_socket_does_not_hide_another_address)
         the_world.address_count = 2;
         the_world.addresses[0].stopped = true;
         the_world.addresses[0].name = has_moved ? "elsewhere" : NULL;
-        run(LONG_LEASE / 3 + BOUND);
+        run(LONG_LEASE / 4 + BOUND);
 
         assert_true(dlock_remaining_ms(&holder->lock) > LONG_LEASE * 2 / 3);
         assert_int_equal(the_world.open_sockets, 2);

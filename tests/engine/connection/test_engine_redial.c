@@ -101,7 +101,7 @@ TEST(no_lock_is_renewed_on_a_replaced_master)
         const dlock_options renewed = {.expiry_ms = LONG_LEASE, .auto_renew = true};
         struct call *holder = holder_in(0, &renewed);
         run(SETTLE);
-        hang(LONG_LEASE / 3 + STALL);
+        hang(LONG_LEASE / 4 + STALL);
         fail_over();
 
         several_continue(OLD);

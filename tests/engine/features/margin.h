@@ -3,6 +3,9 @@
 
 enum { MARGIN = 3000 };
 
+/* A renewed lock allows for this much more drift in LEASE. */
+enum { MORE_DRIFT = VALID - RENEWED_VALID };
+
 static void check_margin(const dlock_lock *lock, int64_t margin_ms)
 {
     assert_true(dlock_is_acquired(lock));
@@ -45,22 +48,22 @@ TEST(the_margin_also_holds_after_renewals_have_failed, SCENE)
     struct call *holder =
         arrive_with(NULL, OPTIONS(.expiry_ms = LEASE, .margin_ms = MARGIN, .auto_renew = true));
     world_answer(&the_world, EXTEND, SAYS_LATER)->times = 0;
-    run(VALID - MARGIN);
+    run(RENEWED_VALID - MARGIN);
     assert_no(dlock_release(&holder->lock), &holder->lock, DLOCK_LOST);
     run(MARGIN - 2 * SETTLE);
     assert_non_null(world_find(&the_world, "k"));
     run(LEASE);
 }
 
-TEST(renewal_comes_after_a_third_of_the_lease_minus_the_margin, SCENE)
+TEST(renewal_comes_after_a_quarter_of_the_lease_minus_the_margin, SCENE)
 {
     struct call *call =
         arrive_with(NULL, OPTIONS(.expiry_ms = LEASE, .margin_ms = 4800, .auto_renew = true));
     for (int i = 0; i < 100; i++) {
         run(LEASE / 10);
-        check_margin(&call->lock, 4800);
+        check_margin(&call->lock, 4800 + MORE_DRIFT);
     }
-    assert_in_range(seen_count(EXTEND), 10 * LEASE / 1734, 10 * LEASE / 1400);
+    assert_in_range(seen_count(EXTEND), 10 * LEASE / 1300, 10 * LEASE / 1300 + 1);
     assert_int_equal(seen_last(EXTEND)->expiry_ms, LEASE);
 }
 
@@ -100,7 +103,7 @@ TEST(a_failed_release_after_leaves_the_margin, SCENE)
     dlock_lock *lock = &arrive_with(NULL, OPTIONS(.margin_ms = MARGIN))->lock;
     world_fault(&the_world, FAULT_ANSWER_AFTER, EXTEND)->text = SAYS_UNKNOWN;
     assert_no(dlock_release_after(lock, LEASE), lock, DLOCK_UNREACHABLE);
-    check_margin(lock, MARGIN);
+    check_margin(lock, MARGIN + MORE_DRIFT);
     assert_yes(dlock_release_after(lock, 10), lock);
 }
 
@@ -112,7 +115,7 @@ TEST(an_invalid_margin_is_refused, SCENE)
         {.margin_ms = INT64_MAX},
         {.margin_ms = DLOCK_DEFAULT_EXPIRY_MS},
         {.expiry_ms = LEASE, .margin_ms = VALID},
-        {.expiry_ms = LEASE, .margin_ms = VALID - LEASE / 3, .auto_renew = true},
+        {.expiry_ms = LEASE, .margin_ms = LEASE - LEASE / 3 - 2, .auto_renew = true},
     };
     dlock_lock *lock = new_handle();
     for (size_t i = 0; i < COUNT(invalid); i++) {

@@ -540,7 +540,7 @@ static void taken_and_had_anew(struct crowd *crowd, struct call *call, int64_t d
     assert_memory_equal(world_told(world, 'b', 0)->text + 2, record_of(&call->lock)->_owner,
                         DLOCKI_OWNER_LENGTH);
     finish(crowd, call);
-    has_it_whole(crowd, call);
+    has_it_but_for(crowd, call, record_of(&call->lock)->_is_renewed ? LEASE / 10 - LEASE / 100 : 0);
     assert_memory_equal(world_told(world, 'b', 0)->text + 2, record_of(&call->lock)->_owner,
                         DLOCKI_OWNER_LENGTH);
 }

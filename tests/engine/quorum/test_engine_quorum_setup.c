@@ -372,7 +372,7 @@ TEST(release_after_may_exceed_the_time_to_abstain_but_adds_no_validity)
         strike(faults[i / 2]);
         assert_no(dlock_release_after(lock, 10 * ABSTAIN), lock, DLOCK_UNREACHABLE);
         strike("+++");
-        run(LEASE / 3 + RECONNECT);
+        run(LEASE / 4 + RECONNECT);
         assert_in_range(dlock_remaining_ms(lock), 1, LEASE);
         assert_yes(dlock_extend(lock, 0), lock);
         assert_in_range(dlock_remaining_ms(lock), 1, LEASE);
@@ -550,11 +550,11 @@ TEST(stats_and_events_count_each_lock_once)
     assert_yes(dlock_extend(&holder->lock, 0), &holder->lock);
     assert_hands_over(2 * SETTLE, holder, waiter);
     run(LEASE);
-    assert_string_equal(events.of_locks, "ANWEERAL");
+    assert_string_equal(events.of_locks, "ANWEEERAL");
     assert_string_equal(events.of_servers, "CCCDC");
     assert_int_equal(events.fence, waiter->fence);
     dlock_stats expected = {
-        .acquired = 2, .handed_over = 1, .not_acquired = 1, .released = 1, .lost = 1, .renewed = 2};
+        .acquired = 2, .handed_over = 1, .not_acquired = 1, .released = 1, .lost = 1, .renewed = 3};
     dlock_stats stats = stats_of(factory);
     assert_memory_equal(&stats, &expected, offsetof(dlock_stats, undone));
     assert_int_equal(stats.held + stats.pending, 0);

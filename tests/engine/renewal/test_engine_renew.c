@@ -4,7 +4,7 @@
 #include "tests/harness/enums.h"
 #include "tests/harness/scripted/scripted.h"
 
-enum { LATENCY = 5, EXPIRY = 3000, DRIFT = EXPIRY / 100 + 2, GRID = EXPIRY / 16 };
+enum { LATENCY = 5, EXPIRY = 3000, DRIFT = EXPIRY / 10 + 2, GRID = EXPIRY / 16 };
 
 static const dlock_options renewed = {.expiry_ms = EXPIRY, .auto_renew = true};
 
@@ -45,14 +45,14 @@ static void end(struct crowd *crowd)
 
 /* ----------------------------------------------------------------------------------------- when */
 
-/* A third of the lease after it was last sent for, at a round instant, so that many share it. */
+/* A quarter of the lease after it was last sent for, at a round instant, so that many share it. */
 static int64_t due_after(int64_t sent, int64_t expiry)
 {
-    int64_t at = sent + expiry / 3;
+    int64_t at = sent + expiry / 4;
     return at - at % (expiry / 16);
 }
 
-TEST(a_lease_is_renewed_at_each_third_of_it)
+TEST(a_lease_is_renewed_at_each_quarter_of_it)
 {
     static const int64_t expiries[] = {300, 3000, 30000, 100000};
     for (size_t i = 0; i < sizeof expiries / sizeof *expiries; i++) {
@@ -199,7 +199,7 @@ TEST(whatever_befalls_a_renewal_it_is_tried_again)
                 }
                 assert_int_equal(crowd->world->fault_count, 0);
                 assert_int_equal(call->lost, 0);
-                assert_in_range(renewals(crowd->world), 30, 40);
+                assert_in_range(renewals(crowd->world), 40, 43);
                 if (cases[i].kind == FAULT_CLOSE_BEFORE || cases[i].kind == FAULT_CLOSE_AFTER) {
                     int64_t at = world_nth(crowd->world, DLOCKI_COMMAND_EXTEND, skip)->at;
                     assert_true(world_nth(crowd->world, DLOCKI_COMMAND_EXTEND, skip + 1)->at - at <=
@@ -316,7 +316,7 @@ TEST(what_the_server_does_not_know_any_more_is_lost_at_the_next_renewal)
             for (int i = 0; i < renewals(world); i++) {
                 known += world_nth(world, DLOCKI_COMMAND_EXTEND, i)->result;
             }
-            crowd_run(crowd, EXPIRY / 3 + 3 * LATENCY);
+            crowd_run(crowd, EXPIRY / 4 + 3 * LATENCY);
             assert_int_equal(call->lost, 1);
             assert_int_equal(renewals(world), known + 1);
             next = world_nth(world, DLOCKI_COMMAND_EXTEND, known)->at;
@@ -551,7 +551,7 @@ TEST(after_max_hold_ms_no_renewal_is_tried_again)
     world_answer(world, DLOCKI_COMMAND_EXTEND, "-LOADING x\r\n")->times = 0;
     crowd_run(crowd, EXPIRY);
     assert_int_equal(call->lost, 1);
-    assert_in_range(renewals(world), 2, 3);
+    assert_int_equal(renewals(world), 4);
     assert_true(world_nth(world, DLOCKI_COMMAND_EXTEND, renewals(world) - 1)->at <
                 call->told_at + 1510);
     end(crowd);
@@ -591,7 +591,7 @@ static void release_around(int64_t at, bool owed, bool broken, int64_t latency)
 
 TEST(what_is_given_back_during_a_renewal_is_not_renewed_again)
 {
-    for (int64_t at = 780; at < 960; at++) {
+    for (int64_t at = 593; at < 773; at++) {
         for (int how = 0; how < 4; how++) {
             release_around(at, how % 2 != 0, how >= 2, 5 + at % 20);
         }
@@ -612,7 +612,7 @@ TEST(an_extend_keeps_a_lease_that_is_longer_than_the_client_knows)
 TEST(a_user_may_extend_meanwhile)
 {
     static const int64_t extends[] = {0, 100, 20000};
-    for (int64_t at = 780; at < 960; at++) {
+    for (int64_t at = 593; at < 773; at++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct world *world = crowd->world;
         struct call *call = crowd_take(crowd, 0, "k", &renewed);
@@ -626,14 +626,14 @@ TEST(a_user_may_extend_meanwhile)
         assert_yes(call->answer, &call->lock);
         assert_true(record_of(&call->lock)->_valid_until >= before);
         if (wanted == 20000) {
-            assert_int_equal(dlock_remaining_ms(&call->lock), 20000 - 202 - 2 * LATENCY);
+            assert_int_equal(dlock_remaining_ms(&call->lock), 20000 - 2002 - 2 * LATENCY);
         }
         for (int64_t t = 0; t < 10 * EXPIRY; t += 100) {
             crowd_run(crowd, 100);
             assert_true(dlock_is_acquired(&call->lock));
         }
         assert_int_equal(call->lost, 0);
-        assert_in_range(renewals(world), 10, 36);
+        assert_in_range(renewals(world), 20, 43);
         end(crowd);
     }
 }

@@ -31,7 +31,8 @@ TEST(after_max_hold_ms_a_lock_is_checked_and_not_lengthened)
         .expiry_ms = LEASE, .auto_renew = true, .max_hold_ms = 1000};
     struct call *call = hold_and_fail_over(&options, 5000);
     assert_int_equal(seen_count(EXTEND), 1);
-    assert_in_range(dlock_remaining_ms(&call->lock), VALID - 5000 - 2 * SETTLE, VALID - 5000);
+    assert_in_range(dlock_remaining_ms(&call->lock), RENEWED_VALID - 5000 - 2 * SETTLE,
+                    RENEWED_VALID - 5000);
     run(5000);
     assert_int_equal(call->lost, 1);
     scene_end();
@@ -93,9 +94,9 @@ TEST(replicas_are_recognised_again_after_a_connection_ended_on_info)
     world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_ROLE);
     struct call *call = crowd_take(&the_crowd, 0, "k", &(dlock_options){.wait_ms = AGES});
     world_cut_commands(world);
-    run(1000);
     make_replica(&world->addresses[1]);
     model_switches(world->addresses[1].model)->writable = true;   /* so the script cannot tell */
+    run(1000);
     assert_yes(dlock_extend(&call->lock, 0), &call->lock);   /* a replica would say "not held" */
     assert_true(dlock_inspect(factory, "k", 0, NULL, NULL));
     scene_end();

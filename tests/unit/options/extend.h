@@ -14,14 +14,14 @@ TEST(a_bad_expiry_of_extend_is_an_argument_and_the_lock_stays)
     before = earth.network;
     for (i = 0; i < COUNT(bad_expiries); i++) {
         assert_no(dlock_extend(&lock, bad_expiries[i]), &lock, DLOCK_ARGUMENT);
-        assert_int_equal(dlock_remaining_ms(&lock), 29698);
+        assert_int_equal(dlock_remaining_ms(&lock), 26998);
     }
     assert_int_equal(earth.network, before);
     assert_yes(dlock_extend(&lock, 3), &lock);
     assert_int_equal(earth.px, 29999);   /* it covers the validity that is left */
-    assert_int_equal(dlock_remaining_ms(&lock), 29698);   /* never shorter */
+    assert_int_equal(dlock_remaining_ms(&lock), 26998);   /* never shorter */
     assert_yes(dlock_extend(&lock, DLOCK_EXPIRY_MAX_MS), &lock);
-    assert_int_equal(dlock_remaining_ms(&lock), 2566079998);
+    assert_int_equal(dlock_remaining_ms(&lock), 2332799998);
     assert_yes(dlock_release(&lock), &lock);
     close_world(factory);
 }

@@ -12,14 +12,14 @@ TEST(fail_open_counts_as_acquired_and_says_so)
     assert_true(dlock_is_acquired(&lock));
     assert_int_equal(dlock_fence(&lock), 0);
     assert_string_equal(dlock_owner(&lock), "");
-    assert_int_equal(dlock_remaining_ms(&lock), 29698);
+    assert_int_equal(dlock_remaining_ms(&lock), 26998);
     before = earth.network;
     assert_no(dlock_acquire(factory, &lock, "key", &options), &lock, DLOCK_ARGUMENT);
     assert_no(dlock_extend(&lock, 2), &lock, DLOCK_ARGUMENT);
-    earth.now += 29698;
+    earth.now += 26998;
     assert_false(dlock_is_acquired(&lock));
     assert_yes(dlock_extend(&lock, 0), &lock);
-    assert_int_equal(dlock_remaining_ms(&lock), 29698);
+    assert_int_equal(dlock_remaining_ms(&lock), 26998);
     assert_yes(dlock_release(&lock), &lock);
     assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
     check_holds_nothing(&lock);

@@ -21,7 +21,7 @@ TEST(a_held_handle_cannot_be_acquired_again)
     earth.now -= 40000;
     assert_int_equal(earth.network, before);
     assert_true(dlock_is_acquired(&lock));
-    assert_int_equal(dlock_remaining_ms(&lock), 29698);
+    assert_int_equal(dlock_remaining_ms(&lock), 26998);
     assert_int_equal(dlock_fence(&lock), FENCE);
     assert_string_equal(dlock_owner(&lock), owner);
     assert_int_equal(record_of(&lock)->_key_length, 3);
@@ -184,7 +184,7 @@ TEST(a_copied_handle_names_the_same_lock)
     int before;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     copy = lock;
-    assert_int_equal(dlock_remaining_ms(&copy), 29698);
+    assert_int_equal(dlock_remaining_ms(&copy), 26998);
     assert_no(dlock_acquire(factory, &copy, "key", NULL), &copy, DLOCK_ARGUMENT);
     assert_yes(dlock_extend(&copy, 0), &copy);
     assert_yes(dlock_release(&lock), &lock);

@@ -39,8 +39,8 @@ TEST(auto_renew_renews_until_it_is_given_back)
     acquire_in_loop(factory, &lock, &options);
     assert_int_equal(earth.now, 1000000);
     TURN_UNTIL(factory, earth.extends >= 100)
-    /* at a third of the lease, and up to a sixteenth earlier: many are renewed together */
-    assert_in_range(earth.now, 1000000 + 100 * (3000 - 562), 1000000 + 100 * 3000);
+    /* at a quarter of the lease, and up to a sixteenth earlier: many are renewed together */
+    assert_in_range(earth.now, 1000000 + 100 * (2250 - 562), 1000000 + 100 * 2250);
     assert_int_equal(earth.px, 9000);
     assert_true(dlock_remaining_ms(&lock) > 5000);
     assert_code(&lock, DLOCK_OK);
@@ -53,11 +53,12 @@ TEST(auto_renew_renews_until_it_is_given_back)
     assert_int_equal(threads(), began_with);   /* a start needs none of its own */
 }
 
-TEST(without_auto_renew_nothing_is_renewed_and_max_hold_ms_means_nothing)
+TEST(a_named_lease_is_not_renewed_and_max_hold_ms_means_nothing)
 {
     dlock_factory *factory = open_in_world(URL, NULL);
     loss loss = {.count = 0};
-    dlock_options options = {.max_hold_ms = 1, .on_lost = note_loss, .user = &loss};
+    dlock_options options = {
+        .expiry_ms = 30000, .max_hold_ms = 1, .on_lost = note_loss, .user = &loss};
     dlock_lock lock = DLOCK_INIT;
     acquire_in_loop(factory, &lock, &options);
     assert_int_equal(dlock_remaining_ms(&lock), 29698);
@@ -89,8 +90,8 @@ TEST(max_hold_ms_ends_the_renewals_and_the_loss_is_told_once)
         assert_false(loss.acquired);
         assert_ptr_equal(loss.lock, &lock);
         /* the last renewal was before the end, and its validity is nearly a whole lease */
-        assert_true(loss.at <= end + 8908 && loss.at >= dlocki_most(end - 3000, 1000000) + 8908);
-        assert_int_equal(earth.extends > 0, holds[i] > 3000);
+        assert_true(loss.at <= end + 8098 && loss.at >= dlocki_most(end - 2250, 1000000) + 8098);
+        assert_int_equal(earth.extends > 0, holds[i] > 2250);
         assert_code(&lock, DLOCK_LOST);
         check_holds_nothing(&lock);
         assert_no(dlock_extend(&lock, 0), &lock, DLOCK_LOST);
@@ -113,7 +114,7 @@ TEST(a_loss_is_told_once_when_a_renewal_finds_out)
     assert_int_equal(earth.extends, 1);
     assert_int_equal(loss.code, DLOCK_LOST);
     assert_false(loss.acquired);
-    assert_true(loss.at <= 1000000 + 3000);
+    assert_true(loss.at <= 1000000 + 2250);
     /* with the handle as it is: a scope ends, it is given up, it is acquired anew */
     dlocki_scope_end(&lock);
     assert_code(&lock, DLOCK_LOST);
