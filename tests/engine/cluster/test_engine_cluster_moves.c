@@ -39,7 +39,8 @@ TEST(a_lock_is_renewed_through_any_number_of_moves)
     for (int i = 0; i < 50; i++) {
         move_slot((master_of("k") + 1) % MASTERS);
         run(LEASE / 2);
-        assert_in_range(dlock_remaining_ms(&call->lock), VALID - LEASE / 3 - SETTLE, VALID);
+        assert_in_range(dlock_remaining_ms(&call->lock), RENEWED_VALID - LEASE / 4 - SETTLE,
+                        RENEWED_VALID);
     }
     servers_end();
 }
@@ -499,7 +500,7 @@ TEST(sharers_keep_their_seats_through_a_move_shorter_than_their_lease)
         struct call *second = holder_in(1, SHARER);
         struct call *writer = waiter_in(2, PATIENT);
         move_partly(stage);
-        run(LEASE - 1000);
+        run(RENEWED_VALID - 898);
         move_end();
         run(LEASE);
         assert_int_equal(first->lost + second->lost, 0);
@@ -540,6 +541,35 @@ TEST(a_sharers_release_waits_for_the_move_and_spares_the_other_sharer)
         assert_int_equal(info.holders, 1);
         servers_end();
     }
+}
+
+TEST(a_cluster_renews_a_lock_without_a_lease_across_a_move)
+{
+    cluster_begin(1);
+    struct call *holder = holder_in(0, &(dlock_options){0});
+    run(holder->told_at + 99 - the_world.now);
+    assert_int_equal(world_inbox_count(&the_world), 0);
+    run(SETTLE);
+    assert_int_equal(several_seen(HOME, DLOCKI_COMMAND_SUBSCRIBE), 1);
+
+    move_slot(TARGET);
+    run(180000);
+    assert_int_equal(several_seen(TARGET, DLOCKI_COMMAND_SUBSCRIBE), 1);
+    assert_yes(dlock_release(&holder->lock), &holder->lock);
+    servers_end();
+}
+
+TEST(a_lock_that_moves_to_a_node_with_a_short_hold_gets_its_inbox_at_once)
+{
+    dlock_factory *factory = cluster_begin(1);
+    struct call *holder = holder_in(0, RENEWED);
+    dlock_lock brief = DLOCK_INIT;
+    assert_yes(dlock_acquire(factory, &brief, "a", NULL), &brief);
+    move_slot(TARGET);
+    assert_yes(dlock_extend(&holder->lock, 0), &holder->lock);
+    run(SETTLE);
+    assert_int_equal(several_seen(TARGET, DLOCKI_COMMAND_SUBSCRIBE), 1);
+    servers_end();
 }
 
 int main(void)

@@ -515,7 +515,8 @@ TEST(a_lock_with_a_margin_is_left_to_expire)
 {
     for (int renew = 0; renew <= 1; renew++) {
         struct call *call = quorum_holder(".....", WITH(.margin_ms = 3000, .auto_renew = renew));
-        assert_in_range(dlock_remaining_ms(&call->lock), VALID - 3000 - 2 * SETTLE, VALID - 3000);
+        int64_t valid_ms = (renew ? RENEWED_VALID : VALID) - 3000;
+        assert_in_range(dlock_remaining_ms(&call->lock), valid_ms - 2 * SETTLE, valid_ms);
         strike("kkk..");
         run(LEASE - 3000);
         assert_int_equal(call->lost, 1);
@@ -570,9 +571,9 @@ TEST(auto_renew_acquires_the_missing_servers)
         struct call *call =
             quorum_holder(scenes[i / 2][0], WITH(.auto_renew = true, .no_queue = i % 2));
         run(LEASE);
-        assert_in_range(several_seen(0, ASK), 0, 2 + (LEASE - 1) / DLOCKI_LOOK_MS);
+        assert_in_range(several_seen(0, ASK), 0, 2 + 4);   /* one for each renewal */
         strike(scenes[i / 2][1]);
-        run(LEASE / 3 + RECONNECT);
+        run(LEASE / 4 + RECONNECT);
         assert_stored("00000");
         strike("..kk.");
         run(2 * LEASE);
@@ -772,6 +773,44 @@ TEST(a_release_succeeds_if_a_blocked_loop_reads_the_replies_late)
     crowd_release(call);
     world_sleep(&the_world, BOUND + 1);
     assert_succeeds(0, call);
+    quorum_end();
+}
+
+TEST(a_quorum_renews_a_lock_without_a_lease)
+{
+    dlock_factory *factory = quorum_begin("...", 1);
+    dlock_lock *lock = new_handle();
+    assert_yes(dlock_acquire(factory, lock, "k", NULL), lock);
+    assert_int_equal(dlock_remaining_ms(lock), 26998 - TRIP);
+    run(99);
+    assert_int_equal(the_world.connects, 3);
+    run(SETTLE);
+    assert_int_equal(world_inbox_count(&the_world), 3);
+
+    strike("k..");
+    run(180000);
+    assert_yes(dlock_release(lock), lock);
+    quorum_end();
+}
+
+TEST(a_quorum_notices_a_break_during_the_first_100_ms_after_the_subscription)
+{
+    struct call *holder = quorum_holder("...", &(dlock_options){0});
+    dismiss_judge();
+    assert_true(dlock_break(the_crowd.factories[1], "k", 0, NULL));
+    run(holder->told_at + 100 + SETTLE - the_world.now);
+    assert_int_equal(holder->lost, 1);
+    quorum_end();
+}
+
+TEST(an_invalid_delay_ends_the_default_renewals_of_a_quorum)
+{
+    struct call *holder = quorum_holder("...", &(dlock_options){0});
+    int64_t ends = the_world.now + dlock_remaining_ms(&holder->lock);
+    assert_no(dlock_release_after(&holder->lock, 0), &holder->lock, DLOCK_ARGUMENT);
+    run(DLOCK_DEFAULT_EXPIRY_MS);
+    assert_int_equal(holder->lost_at, ends);
+    assert_stored("...");
     quorum_end();
 }
 

@@ -1,0 +1,526 @@
+/* A lock whose acquire names no lease is renewed until it is released. The suites of a quorum, a
+ * cluster and Sentinel each have such a test too. */
+#include "tests/engine/features/clients.h"
+
+enum {
+    DEFAULT = 30000,
+    DEFAULT_VALID = 26998,   /* less a tenth and 2 ms                        */
+    QUARTER = 7500,
+    GRID = DEFAULT / 16,     /* renewals are planned at multiples of this    */
+    SHORT_HOLD = 100,
+    MINUTES = 180000,
+    SUBSCRIBE = DLOCKI_COMMAND_SUBSCRIBE
+};
+
+#define NO_LEASE OPTIONS(.expiry_ms = 0)
+
+static int renewed_events;
+
+static void count_event(const dlock_event *event, void *user)
+{
+    (void)user;
+    renewed_events += event->kind == DLOCK_EVENT_RENEWED;
+}
+
+static void wake_renewer(struct world *world)
+{
+    (void)world;
+    dlocki_wake(first_factory()->waker.write_fd);
+}
+
+/* The program works and makes no call, so only the renewal thread of the first factory runs. */
+static void work(int64_t span)
+{
+    dlock_factory *factory = first_factory();
+    int64_t end = the_world.now + span;
+    world_at(&the_world, span, wake_renewer);
+
+    dlocki_factory_lock(factory);
+    factory->now = the_world.now;
+    while (the_world.now < end) {
+        dlocki_renewer_turn(factory, factory->waker);
+    }
+    dlocki_factory_unlock(factory);
+    crowd_check(&the_crowd);
+}
+
+static void work_for_minutes(void)
+{
+    for (int i = 0; i < MINUTES / 1000; i++) {
+        work(1000);
+    }
+}
+
+/* A blocking acquire. Unlike the crowd's calls, it sets no on_lost. */
+static dlock_lock *take(const char *key, const dlock_options *options)
+{
+    dlock_lock *lock = new_handle();
+    assert_yes(dlock_acquire(first_factory(), lock, key, options), lock);
+    return lock;
+}
+
+static int64_t renewal_due(int64_t sent_at)
+{
+    return (sent_at + QUARTER) / GRID * GRID;
+}
+
+/* Checks the renewals of the only lock. The first one has followed the subscription. */
+static void check_renewals(void)
+{
+    int64_t sent_at = world_nth(&the_world, EXTEND, 0)->at - LATENCY;
+    for (int i = 1; i < seen_count(EXTEND); i++) {
+        const struct seen *renewal = world_nth(&the_world, EXTEND, i);
+        assert_int_equal(renewal->at - LATENCY, renewal_due(sent_at));
+        assert_int_equal(renewal->expiry_ms, DEFAULT);
+        sent_at = renewal->at - LATENCY;
+    }
+    assert_true(renewal_due(sent_at) + LATENCY > the_world.now);
+}
+
+/* ------------------------------------------------------------------------------ what is renewed */
+
+TEST(a_blocking_acquire_without_a_lease_is_renewed_for_minutes, SCENE)
+{
+    for (int i = 0; i < 2; i++) {
+        the_world.log_count = 0;
+        dlock_lock *lock = take("k", i == 0 ? NULL : NO_LEASE);
+        uint64_t fence = dlock_fence(lock);
+        assert_int_equal(dlock_remaining_ms(lock), DEFAULT_VALID - TRIP);
+        assert_int_equal(world_lease(&the_world, "k"), DEFAULT - LATENCY);
+
+        work_for_minutes();
+        assert_true(dlock_is_acquired(lock));
+        assert_int_equal(dlock_fence(lock), fence);
+        check_renewals();
+        assert_yes(dlock_release(lock), lock);
+    }
+}
+
+TEST(an_event_loop_renews_a_lock_without_a_lease_until_its_release, SCENE)
+{
+    struct call *call = start(NO_LEASE);
+    run(MINUTES);
+    assert_true(holds(call));
+    assert_int_equal(call->lost, 0);
+    check_renewals();
+
+    leave(call);
+    int renewals = seen_count(EXTEND);
+    run(MINUTES);
+    assert_int_equal(seen_count(EXTEND), renewals);
+}
+
+TEST(a_named_lease_of_the_default_length_expires, SCENE)
+{
+    dlock_lock *lock = take("k", OPTIONS(.expiry_ms = DEFAULT));
+    assert_int_equal(dlock_remaining_ms(lock), 29698 - TRIP);
+    work(29698 - TRIP - 1);
+    assert_true(dlock_is_acquired(lock));
+    work(1);
+    assert_false(dlock_is_acquired(lock));
+    assert_int_equal(seen_count(EXTEND), 0);
+    assert_int_equal(the_world.connects, 1);
+    work(DEFAULT);
+}
+
+TEST(acquire_all_without_a_lease_renews_each_lock, SCENE)
+{
+    static const char *const keys[] = {"k", "other"};
+    static dlock_lock locks[2];
+    assert_yes(dlock_acquire_all(first_factory(), locks, keys, 2, NULL), locks);
+    work_for_minutes();
+    for (int i = 0; i < 2; i++) {
+        assert_true(dlock_is_acquired(&locks[i]));
+        assert_string_equal(world_holder(&the_world, keys[i]), dlock_owner(&locks[i]));
+    }
+    assert_true(dlock_release_all(locks, 2));
+}
+
+TEST(an_adoption_without_a_lease_is_renewed, SCENE)
+{
+    dlock_lock *lock = new_handle();
+    struct call *giver = arrive(WRITER);
+    char owner[DLOCKI_OWNER_LENGTH + 1];
+    (void)snprintf(owner, sizeof owner, "%s", dlock_owner(&giver->lock));
+    dlock_forget(&giver->lock);
+
+    assert_yes(dlock_adopt(first_factory(), lock, "k", owner, NULL), lock);
+    assert_int_equal(dlock_remaining_ms(lock), DEFAULT_VALID - TRIP);
+    work_for_minutes();
+    assert_yes(dlock_release(lock), lock);
+}
+
+TEST(readers_without_a_lease_are_renewed, SCENE)
+{
+    arrive_with(NULL, OPTIONS(.holders = READER));
+    arrive_with(NULL, OPTIONS(.holders = READER));
+    arrive(READER);
+    run(MINUTES);
+    assert_picture("rr-");
+}
+
+TEST(seats_without_a_lease_are_renewed, SCENE)
+{
+    arrive_with(NULL, OPTIONS(.holders = 3));
+    arrive(3);
+    arrive_with(NULL, OPTIONS(.holders = 3));
+    run(MINUTES);
+    assert_picture("0-2");
+}
+
+TEST(a_lock_from_fail_open_does_not_end_without_a_lease, SCENE)
+{
+    the_world.down = true;
+    dlock_lock *lock = take("k", OPTIONS(.fail_open = true));
+    dlock_lock *named = take("other", OPTIONS(.fail_open = true, .expiry_ms = DEFAULT));
+    work_for_minutes();
+    assert_true(dlock_is_acquired(lock) && dlock_is_degraded(lock));
+    assert_false(dlock_is_acquired(named));
+    assert_yes(dlock_release(lock), lock);
+    the_world.down = false;
+}
+
+TEST(max_hold_ms_ends_the_default_renewals, SCENE)
+{
+    struct call *call = start(OPTIONS(.max_hold_ms = 60000));
+    int64_t limit = call->told_at + 60000;
+    run(MINUTES);
+
+    int64_t sent_at = seen_last(EXTEND)->at - LATENCY;
+    assert_true(sent_at < limit && renewal_due(sent_at) >= limit);
+    assert_int_equal(call->lost_at, sent_at + DEFAULT_VALID);
+    assert_says(dlock_why(&call->lock), "max_hold_ms");
+}
+
+TEST(a_margin_must_be_under_two_thirds_of_the_default_lease, SCENE)
+{
+    dlock_lock *lock = new_handle();
+    assert_no(dlock_acquire(first_factory(), lock, "k", OPTIONS(.margin_ms = 19998)), lock,
+              DLOCK_ARGUMENT);
+    assert_says(dlock_why(lock), "expiry_ms");
+    take("other", OPTIONS(.expiry_ms = DEFAULT, .margin_ms = 19998));
+
+    lock = take("k", OPTIONS(.margin_ms = 19997));
+    assert_int_equal(dlock_remaining_ms(lock), DEFAULT_VALID - 19997 - TRIP);
+    work_for_minutes();
+    assert_yes(dlock_release(lock), lock);
+}
+
+/* dlock_watch ignores a margin, even one that would be too long for a renewed lock. */
+TEST(inspect_break_and_watch_renew_nothing_and_need_no_inbox, SCENE)
+{
+    dlock_lock *watch = new_handle();
+    dlock_info info = {0};
+    ghost_hold(&the_world, "k", AGES);
+    assert_true(dlock_inspect(first_factory(), "k", 0, &info, NULL));
+    assert_no(dlock_watch(first_factory(), watch, "k", &info,
+                          OPTIONS(.wait_ms = DEFAULT, .margin_ms = 25000)),
+              watch, DLOCK_TIMEOUT);
+    assert_true(dlock_break(first_factory(), "k", 0, NULL));
+    work(DEFAULT);
+    assert_int_equal(seen_count(EXTEND), 0);
+    assert_int_equal(the_world.connects, 1);
+}
+
+/* -------------------------------------------------------------------------------------- threads */
+
+/* A call that needs the renewal thread then fails, before it has started that thread. */
+static dlock_factory *join_without_descriptors(void)
+{
+    static dlocki_kernel kernel;
+    kernel = fake_kernel;
+    kernel.has_threads = true;
+    dlock_factory *factory = crowd_join(&the_crowd, &kernel, NULL);
+    works_again(factory, "k");
+    the_world.no_descriptors = true;
+    return factory;
+}
+
+TEST(a_blocking_acquire_fails_and_names_expiry_ms_if_no_thread_can_start, SCENE)
+{
+    static const char *const key = "k";
+    dlock_factory *factory = join_without_descriptors();
+    dlock_lock *lock = new_handle();
+    assert_no(dlock_acquire(factory, lock, key, NULL), lock, DLOCK_UNREACHABLE);
+    assert_says(dlock_why(lock), "expiry_ms");
+    assert_no(dlock_acquire_all(factory, lock, &key, 1, NULL), lock, DLOCK_UNREACHABLE);
+    assert_no(dlock_adopt(factory, lock, key, GHOST, NULL), lock, DLOCK_UNREACHABLE);
+
+    assert_no(dlock_acquire(factory, lock, key, RENEWED), lock, DLOCK_UNREACHABLE);
+    assert_null(strstr(dlock_why(lock)->text, "expiry_ms"));
+    assert_null(world_find(&the_world, key));
+}
+
+TEST(other_calls_need_no_thread, SCENE)
+{
+    dlock_factory *factory = join_without_descriptors();
+    dlock_lock *watch = new_handle();
+    dlock_info info = {0};
+    works_again(factory, "k");
+    holder_in(1, NO_LEASE);
+
+    assert_yes(dlock_watch(factory, watch, "k", &info, NULL), watch);
+    assert_true(dlock_inspect(factory, "k", 0, &info, NULL));
+    assert_true(dlock_break(factory, "k", 0, NULL));
+}
+
+/* --------------------------------------------------------------------------------------- events */
+
+TEST(only_dlock_extend_reports_a_renewal_of_a_lock_without_a_lease, SCENE)
+{
+    dlock_stats stats;
+    renewed_events = 0;
+    struct call *call = arrive_with(&(dlock_config){.on_event = count_event}, NO_LEASE);
+    run(MINUTES);
+    dlock_stats_get(call->factory, &stats);
+    assert_int_equal(stats.renewed, seen_count(EXTEND));
+    assert_int_equal(renewed_events, 0);
+
+    assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+    run(MINUTES);
+    assert_int_equal(renewed_events, 1);
+    assert_true(holds(call));
+}
+
+TEST(auto_renew_without_a_lease_reports_each_renewal, SCENE)
+{
+    renewed_events = 0;
+    arrive_with(&(dlock_config){.on_event = count_event}, OPTIONS(.auto_renew = true));
+    run(MINUTES);
+    assert_int_equal(seen_count(EXTEND), MINUTES / QUARTER);
+    assert_int_equal(renewed_events, MINUTES / QUARTER);
+}
+
+/* ------------------------------------------------------------------------------------ the inbox */
+
+static void check_no_inbox(void)
+{
+    assert_int_equal(the_world.connects, 1);
+    assert_int_equal(seen_count(SUBSCRIBE), 0);
+    assert_int_equal(seen_count(EXTEND), 0);
+}
+
+TEST(short_holds_use_one_connection, SCENE)
+{
+    for (int i = 0; i < 20; i++) {
+        dlock_lock *lock = take("k", NULL);
+        work(SHORT_HOLD - 1 - TRIP);
+        assert_yes(dlock_release(lock), lock);
+    }
+    work(DEFAULT);
+    check_no_inbox();
+}
+
+TEST(a_slow_release_does_not_open_the_inbox, SCENE)
+{
+    dlock_lock *lock = take("k", NULL);
+    reply_late(RELEASE, 3 * SHORT_HOLD);
+    assert_yes(dlock_release(lock), lock);
+    check_no_inbox();
+}
+
+TEST(the_hold_of_acquire_all_begins_when_the_call_returns, SCENE)
+{
+    static const char *const keys[] = {"k", "other"};
+    static dlock_lock locks[2];
+    the_world.latency_ms = SHORT_HOLD;
+    assert_yes(dlock_acquire_all(first_factory(), locks, keys, 2, NULL), locks);
+    int64_t held_since = the_world.now;
+    work(2 * SHORT_HOLD);
+    assert_int_equal(the_world.connected_at[1], held_since + SHORT_HOLD);
+    assert_true(dlock_release_all(locks, 2));
+}
+
+TEST(short_holds_that_overlap_use_one_connection, SCENE)
+{
+    dlock_lock *older = take("k", NULL);
+    for (int i = 0; i < 20; i++) {
+        work(SHORT_HOLD / 3);
+        dlock_lock *newer = take(i % 2 == 0 ? "other" : "k", NULL);
+        assert_yes(dlock_release(older), older);
+        older = newer;
+    }
+    check_no_inbox();
+}
+
+TEST(the_inbox_opens_when_the_oldest_lock_has_been_held_for_100_ms, SCENE)
+{
+    dlock_lock *first = take("first", NULL);
+    work(30);
+    take("k", NULL);
+    int64_t held_since = the_world.now;
+    assert_yes(dlock_release(first), first);
+    work(30);
+    take("last", NULL);
+
+    work(SHORT_HOLD);
+    assert_int_equal(the_world.connects, 2);
+    assert_int_equal(the_world.connected_at[1], held_since + SHORT_HOLD);
+    assert_int_equal(seen_count(EXTEND), 2);
+}
+
+TEST(a_long_hold_with_a_named_lease_does_not_open_the_inbox_for_short_holds, SCENE)
+{
+    take("named", ONCE);
+    dlock_lock *first = take("first", NULL);
+    work(SHORT_HOLD - 10);
+    dlock_lock *second = take("k", NULL);
+    assert_yes(dlock_release(first), first);
+    work(SHORT_HOLD - 10);
+    assert_yes(dlock_release(second), second);
+    check_no_inbox();
+}
+
+TEST(auto_renew_opens_the_inbox_at_once_during_a_short_hold, SCENE)
+{
+    take("other", NULL);
+    struct call *call = start(RENEWED);
+    assert_int_equal(the_world.connected_at[1], call->told_at);
+    assert_int_equal(world_inbox_count(&the_world), 1);
+}
+
+TEST(a_waiter_opens_the_inbox_at_once_during_a_short_hold, SCENE)
+{
+    take("other", NULL);
+    ghost_hold(&the_world, "k", AGES);
+    int64_t refused_at = the_world.now + TRIP;
+    struct call *waiter = start(OPTIONS(.wait_ms = AGES));
+    assert_int_equal(the_world.connected_at[1], refused_at);
+
+    ghost_release(&the_world);
+    assert_succeeds(LATENCY, waiter);
+}
+
+TEST(a_break_during_the_first_100_ms_is_noticed_after_the_subscription, SCENE)
+{
+    struct call *call = start(NO_LEASE);
+    the_crowd.meddled = true;
+    break_lock();
+    run(SHORT_HOLD);
+    assert_int_equal(the_world.connected_at[1], call->told_at + SHORT_HOLD);
+    assert_int_equal(call->lost, 1);
+    assert_int_equal(call->lost_at, seen_last(SUBSCRIBE)->at + LATENCY + TRIP);
+}
+
+TEST(an_open_inbox_reports_a_break_at_once_and_costs_no_renewal, SCENE)
+{
+    take("other", NULL);
+    run(2 * SHORT_HOLD);
+    struct call *call = start(NO_LEASE);
+    run(2 * SHORT_HOLD);
+    assert_int_equal(seen_count(EXTEND), 1);
+
+    the_crowd.meddled = true;
+    break_lock();
+    run(LATENCY);
+    assert_int_equal(call->lost, 1);
+}
+
+/* -------------------------------------------------------------------------- dlock_release_after */
+
+/* The lock must end when its present validity does, and nothing may keep it on the server. */
+static void check_ends_by_itself(const dlock_lock *lock)
+{
+    work(dlock_remaining_ms(lock) - 1);
+    assert_true(dlock_is_acquired(lock));
+    work(1);
+    assert_false(dlock_is_acquired(lock));
+    work(DEFAULT - DEFAULT_VALID + SETTLE);
+    assert_null(world_find(&the_world, "k"));
+}
+
+TEST(a_delayed_release_ends_the_default_renewals, SCENE)
+{
+    dlock_lock *lock = take("k", NULL);
+    assert_yes(dlock_release_after(lock, MINUTES), lock);
+    work(MINUTES - TRIP);
+    assert_int_equal(world_lease(&the_world, "k"), LATENCY);
+    work(TRIP);
+    assert_null(world_find(&the_world, "k"));
+    assert_int_equal(the_world.connects, 1);
+}
+
+TEST(a_delayed_release_that_fails_ends_the_default_renewals, SCENE)
+{
+    dlock_lock *lock = take("k", NULL);
+    world_answer(&the_world, EXTEND, SAYS_LATER);
+    assert_no(dlock_release_after(lock, LEASE), lock, DLOCK_UNREACHABLE);
+    int commands = seen_count(EXTEND);
+    check_ends_by_itself(lock);
+    assert_int_equal(seen_count(EXTEND), commands);
+    assert_int_equal(the_world.connects, 1);
+}
+
+TEST(an_invalid_delay_ends_the_default_renewals, SCENE)
+{
+    dlock_lock *lock = take("k", NULL);
+    assert_no(dlock_release_after(lock, 0), lock, DLOCK_ARGUMENT);
+    check_ends_by_itself(lock);
+}
+
+TEST(auto_renew_goes_on_after_a_delayed_release_has_failed, SCENE)
+{
+    dlock_lock *lock = take("k", OPTIONS(.auto_renew = true));
+    assert_no(dlock_release_after(lock, 0), lock, DLOCK_ARGUMENT);
+    work(SETTLE);
+    world_answer(&the_world, EXTEND, SAYS_LATER);
+    assert_no(dlock_release_after(lock, DEFAULT), lock, DLOCK_UNREACHABLE);
+    work_for_minutes();
+    assert_yes(dlock_release(lock), lock);
+}
+
+/* --------------------------------------------------------------------------------------- clocks */
+
+/* The message is late, so the waiter's own clock cannot show that the server's clock is fast. */
+TEST(a_hand_off_is_dated_safely_if_the_server_runs_a_twelfth_fast, SCENE)
+{
+    enum { SPAN = 360, SLEW = SPAN / 12, LATE = 50 };
+    ghost_hold(&the_world, "k", AGES);
+    struct call *call = start(OPTIONS(.wait_ms = AGES));
+    int64_t asked_at = seen_last(ASK)->at - LATENCY;
+    run(asked_at + LATENCY + SPAN - the_world.now);
+    assert_int_equal(seen_last(ASK)->at - LATENCY, asked_at);
+
+    the_world.jump_ms += SLEW;
+    reply_late(A_MESSAGE, LATE);
+    int64_t given_at = the_world.now;
+    ghost_release(&the_world);
+    assert_succeeds(LATE + LATENCY, call);
+    assert_int_equal(seen_count(EXTEND), 0);
+
+    int64_t begins = the_world.now + dlock_remaining_ms(&call->lock) - DEFAULT_VALID;
+    assert_int_equal(begins, asked_at + SPAN + SLEW - (SPAN + SLEW) / 10 - 1);
+    assert_true(begins <= given_at);
+}
+
+TEST(a_holder_that_is_cut_off_stops_before_a_server_that_runs_a_twelfth_fast, SCENE)
+{
+    struct call *call = start(NO_LEASE);
+    world_answer(&the_world, EXTEND, SAYS_LATER)->times = 0;
+    while (holds(call)) {
+        the_world.jump_ms += 10;
+        assert_non_null(world_find(&the_world, "k"));
+        run(120);
+    }
+    assert_int_equal(call->lost_at, seen_last(ASK)->at - LATENCY + DEFAULT_VALID);
+}
+
+TEST(over_60_percent_of_the_lease_is_valid_at_each_renewal)
+{
+    static const int64_t leases[] = {0, 300, 3000, 100001};
+    for (size_t i = 0; i < COUNT(leases); i++) {
+        int64_t lease_ms = leases[i] != 0 ? leases[i] : DEFAULT;
+        struct call *call = scene_holder(OPTIONS(.expiry_ms = leases[i], .auto_renew = i > 0));
+        for (int j = 0; j < 20; j++) {
+            seen_next(EXTEND);
+            assert_true(dlock_remaining_ms(&call->lock) * 100 > lease_ms * 60);
+        }
+        scene_end();
+    }
+}
+
+int main(void)
+{
+    watchdog(120);
+    return run_suite();
+}
