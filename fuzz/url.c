@@ -466,7 +466,7 @@ static void told_done(dlock_lock *lock, bool answer, void *user)
 
 static bool margin_is_legal(const dlock_options *options, int64_t expiry)
 {
-    int64_t usable = expiry - expiry / 100 - 2 - (options->auto_renew ? expiry / 3 : 0);
+    int64_t usable = expiry - expiry / (fuzz_is_renewed(options) ? 3 : 100) - 2;
     return options->margin_ms == 0 || (options->margin_ms > 0 && options->margin_ms < usable);
 }
 

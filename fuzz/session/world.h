@@ -25,6 +25,7 @@ struct owner {
     int server;
     int64_t expiry_ms;
     int64_t ends;   /* no lease that was granted lasts longer */
+    int64_t renewed_ends;   /* the same with the drift that a renewed lock allows for */
     int grants;
     uint64_t fences[GRANTS];
     int64_t seats[GRANTS];   /* that came with them; -1 = none */

@@ -11,7 +11,14 @@ struct reports {
     uint64_t events[EVENT_KINDS_END];   /* by kind, without releases that failed */
     uint64_t missed;
     dlock_stats stats;   /* at the last check */
+    bool renews_silently;   /* it has had a lock whose renewals have no event */
 };
+
+/* Call it before each acquire or adoption. */
+static inline void reports_options_note(struct reports *reports, const dlock_options *options)
+{
+    reports->renews_silently |= options->expiry_ms == 0 && !options->auto_renew;
+}
 
 static inline void reports_code_check(const dlock_event *event)
 {
@@ -79,12 +86,13 @@ static inline void reports_stats_check(struct reports *reports, const dlock_fact
     FUZZ_CHECK(stats->missed == reports->missed + factory->callbacks.missed ||
                factory->callbacks.news.first != NULL);
 
+    const uint64_t renewals = reports_lacking(reports, DLOCK_EVENT_RENEWED, stats->renewed);
     const uint64_t lacking =
         reports_lacking(reports, DLOCK_EVENT_CONNECTED, stats->connects) +
         reports_lacking(reports, DLOCK_EVENT_DISCONNECTED, stats->disconnects) +
         reports_lacking(reports, DLOCK_EVENT_ACQUIRED, stats->acquired) +
         reports_lacking(reports, DLOCK_EVENT_NOT_ACQUIRED, stats->not_acquired) +
-        reports_lacking(reports, DLOCK_EVENT_RENEWED, stats->renewed) +
+        (reports->renews_silently ? 0 : renewals) +
         reports_lacking(reports, DLOCK_EVENT_RELEASED, stats->released) +
         reports_lacking(reports, DLOCK_EVENT_LOST, stats->lost);
     const bool has_told_all = factory->on_event != NULL && factory->callbacks.news.first == NULL;

@@ -36,7 +36,7 @@ static inline void scene_of_holder(struct scene *scene)
 {
     scene_reply(scene, DICE_WORD("C+OK", "C-NOPERM", "C-ERR unknown"));   /* a name is optional */
     FUZZ_CHECK(scene_acquire(scene) && dlock_extend(&scene->lock, 0));
-    FUZZ_CHECK(dlock_remaining_ms(&scene->lock) > 29000 && scene->factory->strange_error[0] == 0);
+    FUZZ_CHECK(dlock_remaining_ms(&scene->lock) > 26300 && scene->factory->strange_error[0] == 0);
 
     if (dice_one_in(2)) {
         scene_reply(scene, DICE_WORD("o-NOPERM", "o-WRONGTYPE"));
