@@ -519,6 +519,20 @@ TEST(over_60_percent_of_the_lease_is_valid_at_each_renewal)
     }
 }
 
+/* A renewal that is due at once would repeat without end. For a lock from fail_open, that loop
+ * would not even wait for a reply. */
+TEST(the_shortest_lease_is_not_renewed_before_time_has_passed, SCENE)
+{
+    works_again(first_factory(), "k");
+    the_world.latency_ms = 0;
+    dlock_lock *lock = take("k", OPTIONS(.expiry_ms = 3, .auto_renew = true));
+    the_world.latency_ms = LATENCY;
+    run(0);
+    world_sleep(&the_world, LATENCY);
+    assert_int_equal(seen_count(EXTEND), 0);
+    assert_false(dlock_is_acquired(lock));
+}
+
 int main(void)
 {
     watchdog(120);
