@@ -229,7 +229,7 @@ TEST(a_short_lease_is_tried_again_before_it_ends)
 
 TEST(scripts_and_connections_that_are_gone_are_no_matter)
 {
-    for (int64_t at = 900; at < 1100; at += 3) {
+    for (int64_t at = 550; at < 750; at += 3) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
         struct call *call = crowd_take(crowd, 0, "k", &renewed);
         world_at(crowd->world, at, server_restarts);
