@@ -9,15 +9,20 @@ enum { BURST = 8 };
 #define FAILS_OPEN (&(dlock_options){.fail_open = true})
 
 /* Each call has an unused key, in the slot of `tag`. Returns the first call. */
-static inline struct call *burst_start(const char *tag)
+static inline struct call *burst_start_with(const char *tag, const dlock_options *options)
 {
     struct call *first = &the_crowd.calls[the_crowd.call_count];
     for (int i = 0; i < BURST; i++) {
         char key[32];
         (void)snprintf(key, sizeof key, "{%s}%d", tag, the_crowd.call_count);
-        crowd_acquire(&the_crowd, 0, key, FAILS_OPEN);
+        crowd_acquire(&the_crowd, 0, key, options);
     }
     return first;
+}
+
+static inline struct call *burst_start(const char *tag)
+{
+    return burst_start_with(tag, FAILS_OPEN);
 }
 
 /* How many calls wait for the server? No time passes. */

@@ -331,13 +331,16 @@ TEST(a_blocked_loop_needs_the_outage_of_a_majority)
 TEST(a_backlog_is_an_outage_only_behind_a_silent_connection)
 {
     const dlock_config config = {.connect_timeout_ms = 100, .command_timeout_ms = 230};
-    for (int is_silent = 0; is_silent < 2; is_silent++) {
+    for (int way = 0; way < 4; way++) {
+        /* Renewals after the subscription change the backlog, so it is also tried without them. */
+        const dlock_options options = {.fail_open = true, .expiry_ms = way < 2 ? 0 : LEASE};
+        const bool is_silent = way % 2 != 0;
         crowd_begin(0, SHORT);
         world_load_scripts(&the_world);
         works_again(join(NULL, &config), "k");
         the_world.stopped = is_silent;
         while (the_crowd.call_count < CROWD_CALLS) {
-            burst_start("k");
+            burst_start_with("k", &options);
         }
 
         crowd_until(&the_crowd, CROWD_CALLS);
