@@ -140,16 +140,17 @@ TEST(an_older_header_of_the_same_soname_is_accepted)
     const int later = 121314;
     dlock_error error;
 
-    assert_true(dlocki_header_check(700, later, size, &error));
+    assert_true(dlocki_header_check(DLOCKI_SONAME_SINCE, later, size, &error));
     assert_true(dlocki_header_check(later - 1, later, size, &error));
 
-    assert_false(dlocki_header_check(699, later, size, &error));
-    assert_non_null(strstr(error.text, "dlock.h 0.6.99,"));
+    assert_false(dlocki_header_check(DLOCKI_SONAME_SINCE - 1, later, size, &error));
+    assert_false(dlocki_header_check(10400, later, size, &error));
+    assert_non_null(strstr(error.text, "dlock.h 1.4.0,"));
     assert_non_null(strstr(error.text, "version 12.13.14. Compile this file"));
 
     assert_false(dlocki_header_check(later + 1, later, size, &error));
     assert_non_null(strstr(error.text, "Upgrade"));
 
-    assert_false(dlocki_header_check(700, later, size + 1, &error));
+    assert_false(dlocki_header_check(later, later, size + 1, &error));
     assert_non_null(strstr(error.text, "DLOCK_KEY_MAX is 256."));
 }
