@@ -15,24 +15,28 @@ enum {
 #define NO_LEASE OPTIONS(.expiry_ms = 0)
 
 static int renewed_events;
+static int lost_events;
 
 static void count_event(const dlock_event *event, void *user)
 {
     (void)user;
     renewed_events += event->kind == DLOCK_EVENT_RENEWED;
+    lost_events += event->kind == DLOCK_EVENT_LOST;
 }
+
+static dlock_factory *working;
 
 static void wake_renewer(struct world *world)
 {
     (void)world;
-    dlocki_wake(first_factory()->waker.write_fd);
+    dlocki_wake(working->waker.write_fd);
 }
 
-/* The program works and makes no call, so only the renewal thread of the first factory runs. */
-static void work(int64_t span)
+/* The program works and makes no call, so only the factory's renewal thread runs. */
+static void work_in(dlock_factory *factory, int64_t span)
 {
-    dlock_factory *factory = first_factory();
     int64_t end = the_world.now + span;
+    working = factory;
     world_at(&the_world, span, wake_renewer);
 
     dlocki_factory_lock(factory);
@@ -42,6 +46,11 @@ static void work(int64_t span)
     }
     dlocki_factory_unlock(factory);
     crowd_check(&the_crowd);
+}
+
+static void work(int64_t span)
+{
+    work_in(first_factory(), span);
 }
 
 static void work_for_minutes(void)
@@ -280,6 +289,26 @@ TEST(only_dlock_extend_reports_a_renewal_of_a_lock_without_a_lease, SCENE)
     run(MINUTES);
     assert_int_equal(renewed_events, 1);
     assert_true(holds(call));
+}
+
+/* The events of the outage are ahead of the loss. A program may exit after its release. */
+TEST(the_release_of_a_lost_lock_reports_the_loss_to_on_event, SCENE)
+{
+    lost_events = 0;
+    dlock_factory *factory =
+        crowd_join(&the_crowd, &fake_kernel, &(dlock_config){.on_event = count_event});
+    dlock_lock *lock = new_handle();
+    assert_yes(dlock_acquire(factory, lock, "k", NULL), lock);
+
+    the_world.down = true;
+    world_cut(&the_world, ON_COMMANDS, NULL);
+    work_in(factory, DEFAULT);
+    the_world.down = false;
+    assert_int_equal(lost_events, 0);
+
+    assert_no(dlock_release(lock), lock, DLOCK_LOST);
+    assert_int_equal(lost_events, 1);
+    run(DEFAULT);
 }
 
 TEST(auto_renew_without_a_lease_reports_each_renewal, SCENE)
