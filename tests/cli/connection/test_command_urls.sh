@@ -36,12 +36,12 @@ export password
 check 'StackExchange.Redis' locks "127.0.0.1:$port,password=$password,abortConnect=False"
 check 'a redis-cli line' locks "redis-cli -h 127.0.0.1 -p $port -a '$password' -n 2"
 check 'a redis-cli line: the database' is "$(ask_plain -n 2 exists '{job}:fence')" 1
-misspelt="$plain?comand_timeout_ms=5000"
-check 'an option without effect: is not mentioned' eval 'locks "$misspelt" && ! says comand'
+tuned="$plain?pool_size=5"
+check 'an option without effect: is not mentioned' eval 'locks "$tuned" && ! says pool_size'
 check 'an option without effect: -v names it' \
-    eval 'locks "$misspelt" -v && says "no effect: comand_timeout_ms"'
-run 20 "$dlock" doctor -u "$misspelt"
-check 'an option without effect: doctor names it' grep -qE '^ok +url .*: comand_timeout_ms$' "$out"
+    eval 'locks "$tuned" -v && says "no effect: pool_size"'
+run 20 "$dlock" doctor -u "$tuned"
+check 'an option without effect: doctor names it' grep -qE '^ok +url .*: pool_size$' "$out"
 check '?replicas= waits for replicas' fails 69 '0 of 1 replied within 20 ms' \
     "$plain?replicas=1&replicas_timeout_ms=20"
 run 20 "$dlock" -u "$plain?client_name=nightly" named \
