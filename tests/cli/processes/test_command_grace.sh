@@ -69,17 +69,19 @@ passes_for "$running" 60
 check 'a long grace period makes dlock renew sooner' until_true 20 is_renewed
 outage_ends
 
+# The usual renewal is due after 750 s, and this grace period is 500 s longer than the default.
 ticks_later --grace 505
-passes_for "$running" 400
+passes_for "$running" 180
 check 'a renewal is only as much sooner as the grace period is longer' \
     eval 'sleep 0.3 && not is_renewed'
 passes_for "$running" 100
 check 'a grace period below half of the lease is made up for too' until_true 20 is_renewed
 outage_ends
 
+# The validity is 2700 s. With 1500 s reserved, and 30 s for KILL, TERM is due after 1170 s.
 ticks_later --grace 1h
 kill -s STOP "$running"
-passes_for "$guard" 1200
+passes_for "$guard" 1050
 check 'at most half of the lease is reserved' eval 'sleep 0.5 && not silent'
 passes_for "$guard" 120
 check 'a longer grace period never reserves less' until_true 20 silent

@@ -99,7 +99,7 @@ check '-w still limits the wait' is "$status" 69
 run 60 "$dlock" -u "$(url_of stuck)" -w 1.9 limited true
 check '-w that ends in the pause names it' eval 'is "$status" 69 && says "planned failover"'
 
-# After a third of this lease, the time left until TERM is shorter than a pause.
+# After a quarter of this lease, the time left until TERM is shorter than a pause.
 renews_early() {
     previous=$expires expires=$(ask "$master" pexpiretime "$key")
     [ $((expires - previous)) -gt 100 ] && [ $((expires - previous)) -lt 800 ]

@@ -62,24 +62,24 @@ TEST(the_descriptor_wakes_when_a_grant_arrives, LIVE)
     live_end(live);
 }
 
-/* A third of the lease after the grant, the lease is renewed: nothing but the timer says so. */
+/* A quarter of the lease after the grant, the lease is renewed: nothing but the timer says so. */
 TEST(the_descriptor_wakes_when_a_renewal_is_due, LIVE)
 {
     struct live *live = live_of(state);
-    dlock_options options = {.expiry_ms = 6000, .auto_renew = true};
+    dlock_options options = {.expiry_ms = 9000, .auto_renew = true};
     dlock_lock lock = DLOCK_INIT;
     warm_up(live->factory);
     (void)loop_for(live->factory, 1500);    /* until no command has a time that could be over */
+    int64_t start = now_ms();
     assert_yes(loop_acquire(live->factory, &lock, "k", &options), &lock);
     (void)loop_for(live->factory, 1100);
     assert_false(loop_readable(live->factory, 200));
-    int64_t start = now_ms();
     int64_t scripts = server_scripts(&live->server);
     assert_true(loop_readable(live->factory, 10000));
-    assert_took(start, 200, 700);
+    assert_took(start, 1688, 2250);   /* up to a sixteenth sooner */
     (void)loop_for(live->factory, 300);
     assert_int_equal(server_scripts(&live->server), scripts + 1);
-    assert_true(server_integer(&live->server, "PTTL k") > 5000);
+    assert_true(server_integer(&live->server, "PTTL k") > 8000);
     assert_yes(loop_release(live->factory, &lock), &lock);
     live_end(live);
 }

@@ -127,7 +127,7 @@ static bool outlives(struct live *live, int mode, int64_t lease)
         go_on(live, mode, 20);
         uint64_t fence_now = dlock_fence(&lock);   /* first: it is 0 once the lock is lost */
         held = dlock_is_acquired(&lock);
-        assert_true(dlock_remaining_ms(&lock) <= lease - lease / 100 - 2);
+        assert_true(dlock_remaining_ms(&lock) <= lease - lease / 10 - 2);
         assert_true(server_integer(&live->server, "PTTL k") <= lease);
         if (held && !dlock_acquire(other, &theirs, "k", NULL)) {
             assert_code(&theirs, DLOCK_BUSY);
@@ -185,8 +185,8 @@ TEST(a_lock_without_renewal_is_not_renewed, LIVE_CLOSED)
     live_end(live);
 }
 
-/* One third of the lease after the last time, and not before, and not twice. */
-TEST(a_lease_is_renewed_once_in_a_third_of_it, LIVE_CLOSED)
+/* One quarter of the lease after the last time, and not before, and not twice. */
+TEST(a_lease_is_renewed_once_in_a_quarter_of_it, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -197,11 +197,11 @@ TEST(a_lease_is_renewed_once_in_a_third_of_it, LIVE_CLOSED)
         uint64_t before = stats_of(live->factory).renewed;
         int64_t pexpires = server_calls(&live->server, "pexpire");
         wait_for_renewals(live, mode, before, 2);
-        /* A little sooner than a third, so that many are renewed together. */
-        assert_took(start, 1600, 2000);
+        /* A little sooner than a quarter, so that many are renewed together. */
+        assert_took(start, 1125, 1500);
         int64_t spent = server_calls(&live->server, "pexpire") - pexpires;
-        assert_in_range(spent, 2, (now_ms() - start) / 800);
-        assert_true(server_integer(&live->server, "PTTL k") > 2000);
+        assert_in_range(spent, 2, (now_ms() - start) / 562);
+        assert_true(server_integer(&live->server, "PTTL k") > 2250);
         assert_yes(give_back(live, mode, &lock), &lock);
     }
     live_end(live);
@@ -417,7 +417,7 @@ TEST(renewal_ends_at_max_hold_and_others_get_in, LIVE_CLOSED)
         assert_yes(take(live, mode, &lock, "k", &options), &lock);
         go_on(live, mode, 800);
         assert_true(dlock_is_acquired(&lock));
-        /* Renewed for the last time between 800 and 1000 ms, it ends 600 ms later. */
+        /* Renewed for the last time between 850 and 1000 ms, it ends 600 ms later. */
         wait_for_loss(live, mode, &losses, start, 1000, 1600);
         assert_false(dlock_is_acquired(&lock));
         assert_yes(dlock_acquire(other, &next, "k", &waits), &next);
@@ -874,7 +874,7 @@ TEST(a_release_behind_a_renewal_in_flight_ends_renewal, LIVE_CLOSED)
                 dlock_acquire_start(live->factory, &thousand[i], key, &options, tell, &acquired));
         }
         (void)loop_until(live->factory, &acquired.count, COUNT);
-        pause_ms(start + options.expiry_ms / 3 + 20 - now_ms());
+        pause_ms(start + options.expiry_ms / 4 + 20 - now_ms());
         int sent = renewals_sent(live->factory, start + 2 * options.expiry_ms / 3);
         int started = 0;
         for (int i = 0; i < COUNT; i++) {
@@ -888,7 +888,7 @@ TEST(a_release_behind_a_renewal_in_flight_ends_renewal, LIVE_CLOSED)
             assert_false(dlock_is_acquired(&thousand[i]));
         }
 
-        bool has_outlasted_leases = now_ms() - start >= options.expiry_ms * 98 / 100;
+        bool has_outlasted_leases = now_ms() - start >= options.expiry_ms * 89 / 100;
         if (has_outlasted_leases && lost > 0) {
             continue;   /* the machine stood still, so this round does not count */
         }
@@ -1074,7 +1074,7 @@ TEST(a_loop_starts_no_thread_whatever_it_does, LIVE_CLOSED)
 TEST(a_call_without_renewal_starts_no_thread, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
-    dlock_options waits = {.wait_ms = SHORT_MS};
+    dlock_options waits = {.expiry_ms = 30000, .wait_ms = SHORT_MS};
     FRESH(dlock_lock, lock);
     FRESH(dlock_lock, other);
     int before = settled_threads();
@@ -1271,7 +1271,7 @@ TEST(a_lock_that_is_lost_to_a_new_password_says_so, LIVE_CLOSED)
         assert_yes(take(live, mode, &lock, "k", &options), &lock);
         server_do(&live->server, "ACL SETUSER bob resetpass >two");
         server_do(&live->server, "CLIENT KILL USER bob");
-        wait_for_loss(live, mode, &losses, start, 1400, 1600);
+        wait_for_loss(live, mode, &losses, start, 1348, 1350);
         assert_code(&lock, DLOCK_LOST);
         assert_non_null(strstr(dlock_why(&lock)->text, "password"));
         assert_no(give_back(live, mode, &lock), &lock, DLOCK_LOST);

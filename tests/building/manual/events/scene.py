@@ -159,7 +159,7 @@ class Scene:
 
     def await_renewal(self):
         """A slow machine prolongs the outage, so it begins while most of a lease is left. A lock
-        that has a short lease, or is not renewed, gets there too after a third of the default."""
+        that has a short lease, or is not renewed, gets there too, after 12 s."""
         limit = time.monotonic() + 12
         until(lambda: all(self.client.pttl(key) > 26000 for key in self.locks())
               or time.monotonic() > limit, "the lock is renewed")
