@@ -69,8 +69,15 @@ static int64_t waiters_of(const char *key)
 
 static void once(void)
 {
-    CHECK(dlock_acquire(factory, &lock, "once", NULL) && dlock_fence(&lock) > UINT32_MAX);
-    CHECK(!dlock_acquire(rival, &other, "once", NULL) && dlock_why(&other)->code == DLOCK_BUSY);
+#ifdef DLOCK_NO_THREADS
+    const dlock_options *how = &(dlock_options){.expiry_ms = AMPLE_MS};
+    CHECK(!dlock_acquire(factory, &lock, "once", NULL));
+    CHECK(strstr(dlock_why(&lock)->text, "expiry_ms") != NULL);
+#else
+    const dlock_options *how = NULL;
+#endif
+    CHECK(dlock_acquire(factory, &lock, "once", how) && dlock_fence(&lock) > UINT32_MAX);
+    CHECK(!dlock_acquire(rival, &other, "once", how) && dlock_why(&other)->code == DLOCK_BUSY);
     CHECK(dlock_release(&lock));
 }
 

@@ -789,7 +789,8 @@ TEST(without_a_descriptor_left_it_is_unreachable_and_nothing_leaks, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    dlock_options waits = {.wait_ms = 300};
+    dlock_lock renewed = DLOCK_INIT;
+    dlock_options waits = {.expiry_ms = 30000, .wait_ms = 300};   /* it needs no renewal thread */
     struct rlimit all, none;
     int taken[64];
     int count = 0;
@@ -810,6 +811,7 @@ TEST(without_a_descriptor_left_it_is_unreachable_and_nothing_leaks, LIVE)
     bool waited = dlock_acquire(live->factory, &lock, "k", &waits);
     int64_t span = now_ms() - start;
     busy = cpu_ms() - busy;
+    bool by_default = dlock_acquire(live->factory, &renewed, "k", NULL);
     dlock_factory *second = dlock_open(live->server.url, NULL, NULL);
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &all), 0);
     while (count > 0) {
@@ -821,6 +823,9 @@ TEST(without_a_descriptor_left_it_is_unreachable_and_nothing_leaks, LIVE)
     assert_no(waited, &lock, DLOCK_UNREACHABLE);
     assert_in_range(span, 298, 1100);
     assert_true(busy < 200);
+    assert_no(by_default, &renewed, DLOCK_UNREACHABLE);
+    assert_int_equal(dlock_why(&renewed)->os_errno, EMFILE);
+    assert_non_null(strstr(dlock_why(&renewed)->text, "expiry_ms"));
     assert_null(second);
     assert_int_equal(descriptors(), before);
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
@@ -831,14 +836,16 @@ TEST(without_a_descriptor_left_it_is_unreachable_and_nothing_leaks, LIVE)
 
 static int wait_in_a_sandbox(void *argument)
 {
-    static const dlock_options waits = {.wait_ms = SHORT_MS};
     const struct server *server = (const struct server *)argument;
-    for (rlim_t limit = 0; limit < 4; limit++) {
+    for (rlim_t round = 0; round < 8; round++) {
+        /* Each limit is tried without the renewal thread, and with it. */
+        const rlim_t limit = round / 2;
+        const dlock_options waits = {.expiry_ms = round % 2 == 0 ? 30000 : 0, .wait_ms = SHORT_MS};
         dlock_factory *factory = dlock_open(server->url, NULL, NULL);
         dlock_lock held = DLOCK_INIT;
         dlock_lock lock = DLOCK_INIT;
         struct rlimit few;
-        child_check(dlock_acquire(factory, &held, "k", &once));
+        child_check(dlock_acquire(factory, &held, "k", &waits));
         child_check(getrlimit(RLIMIT_NOFILE, &few) == 0);
         rlim_t before = few.rlim_cur;
         few.rlim_cur = limit;

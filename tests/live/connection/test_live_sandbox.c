@@ -173,12 +173,20 @@ static int lacks_threads(void *url)
     child_check(dlock_why(&held)->os_errno == refusal);
     child_check(strstr(dlock_why(&held)->text, "forbids the thread") != NULL);
 #endif
-    child_check(dlock_acquire(factory, &held, "k", NULL));
+    child_check(strstr(dlock_why(&held)->text, "expiry_ms") == NULL);   /* that would not help */
+
+    child_check(!dlock_acquire(factory, &held, "k", NULL));
+    child_check(strstr(dlock_why(&held)->text, "expiry_ms") != NULL);
+
+    dlock_info info;
+    child_check(dlock_acquire(factory, &held, "k", &(dlock_options){.expiry_ms = AMPLE_MS}));
+    child_check(dlock_inspect(factory, "k", 0, &info, NULL) && info.held);
+    child_check(dlock_break(factory, "k", 0, NULL));
     dlock_close(factory);
     _exit(0);   /* the leak check of ASan would need clone */
 }
 
-TEST(without_threads_only_auto_renew_fails, LIVE)
+TEST(without_threads_only_a_lock_that_is_renewed_fails, LIVE)
 {
     in_sandboxes(state, lacks_threads);
 }

@@ -462,9 +462,11 @@ static int child(struct family *family)
     dlock_factory *own = dlock_open(family->url, NULL, NULL);
     child_check(own != NULL);
     dlock_forget(&family->held);
-    child_check(!dlock_acquire(own, &family->held, "k", NULL));
+    /* After unshare(CLONE_NEWPID), a process can start no thread. */
+    const dlock_options *how = family->stand == IN_NAMESPACES ? &once : NULL;
+    child_check(!dlock_acquire(own, &family->held, "k", how));
     child_check(dlock_why(&family->held)->code == DLOCK_BUSY);
-    child_check(dlock_acquire(own, &family->held, "child", NULL) && dlock_release(&family->held));
+    child_check(dlock_acquire(own, &family->held, "child", how) && dlock_release(&family->held));
     dlock_close(own);
     return 0;
 }

@@ -38,15 +38,21 @@ static void *caller_body(void *argument)
     return NULL;
 }
 
-static void caller_start(struct caller *caller, dlock_factory *factory, const char *key,
-                         int64_t wait_ms, int rounds)
+static void caller_start_with(struct caller *caller, dlock_factory *factory, const char *key,
+                              dlock_options options, int rounds)
 {
     memset(caller, 0, sizeof *caller);
     caller->factory = factory;
     caller->key = key;
-    caller->options.wait_ms = wait_ms;
+    caller->options = options;
     caller->rounds = rounds;
     assert_int_equal(pthread_create(&caller->thread, NULL, caller_body, caller), 0);
+}
+
+static void caller_start(struct caller *caller, dlock_factory *factory, const char *key,
+                         int64_t wait_ms, int rounds)
+{
+    caller_start_with(caller, factory, key, (dlock_options){.wait_ms = wait_ms}, rounds);
 }
 
 static void caller_end(struct caller *caller)

@@ -8,7 +8,8 @@ TEST(sixty_four_threads_with_keys_of_their_own_share_a_connection, LIVE)
     char keys[THREADS][16];
     for (int i = 0; i < THREADS; i++) {
         (void)snprintf(keys[i], sizeof keys[i], "k%d", i);
-        caller_start(&callers[i], live->factory, keys[i], 0, 100 / SLOWER);
+        /* Without a named lease, a thread that is not scheduled for 100 ms opens the inbox. */
+        caller_start_with(&callers[i], live->factory, keys[i], once, 100 / SLOWER);
     }
     for (int i = 0; i < THREADS; i++) {
         caller_end(&callers[i]);

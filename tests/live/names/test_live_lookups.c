@@ -50,6 +50,7 @@ static int fake_pthread_create(pthread_t *thread, const pthread_attr_t *attribut
 
 #include "tests/harness/servers/fleet.h"
 
+static const dlock_options named = {.expiry_ms = AMPLE_MS};   /* it starts no renewal thread */
 static struct fleet fleet;
 static dlock_lock lock;
 static struct guest guest;
@@ -78,7 +79,7 @@ static void await_threads(int count)
 TEST(a_routine_lookup_leaves_a_closed_descriptor_free, LIVE_CLOSED)
 {
     struct live *live = begin(state, "db.test");
-    assert_true(dlock_acquire(live->factory, &lock, "k", NULL));
+    assert_true(dlock_acquire(live->factory, &lock, "k", &named));
     pause_ms(DLOCKI_LOOKUP_AGAIN_MS);
 
     int input = dup(STDIN_FILENO);
@@ -107,7 +108,7 @@ TEST(numeric_addresses_and_sockets_start_no_thread, LIVE_CLOSED)
         if (i == 2) {
             live_reopen(live, live->server.url, patient_config());
         }
-        assert_yes(dlock_acquire(live->factory, &lock, "k", NULL), &lock);
+        assert_yes(dlock_acquire(live->factory, &lock, "k", &named), &lock);
         assert_int_equal(started, 0);
         live_end(live);
     }
@@ -117,7 +118,7 @@ TEST(without_a_thread_the_lookup_blocks, LIVE_CLOSED)
 {
     struct live *live = begin(state, "db.test");
     threadless = 1;
-    assert_yes(dlock_acquire(live->factory, &lock, "k", NULL), &lock);
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &named), &lock);
     assert_int_equal(unmasked, 1);
 }
 

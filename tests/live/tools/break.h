@@ -32,8 +32,10 @@ enum { RENEWED_BY_THREAD, RENEWED_BY_LOOP, WAITED_ONCE, HOLDERS, NEVER_WAITED = 
 static int holder_body(void *argument)
 {
     struct shared *shared = (struct shared *)argument;
-    dlock_options options = {
-        .auto_renew = shared->what <= RENEWED_BY_LOOP, .on_lost = share_loss, .user = shared};
+    dlock_options options = {.expiry_ms = 30000,
+                             .auto_renew = shared->what <= RENEWED_BY_LOOP,
+                             .on_lost = share_loss,
+                             .user = shared};
     dlock_lock lock = DLOCK_INIT;
     dlock_lock before = DLOCK_INIT;
     dlock_factory *factory = dlock_open(shared->url, NULL, NULL);
