@@ -147,11 +147,11 @@ static bool start_clients(struct trial *trial)
            fail("cannot count handshakes: the server must use OpenSSL as a shared library");
 }
 
-/* dlock renews after a third of the lease, or up to a sixteenth of the lease earlier. */
+/* dlock renews after a quarter of the lease, or up to a sixteenth of the lease earlier. */
 static int64_t earliest_renewal(const struct client *holder)
 {
     int lease_ms = holder->row->lease_s * 1000;
-    return holder->granted_at + lease_ms / 3 - lease_ms / 16;
+    return holder->granted_at + lease_ms / 4 - lease_ms / 16;
 }
 
 static bool look_until_renewal(struct trial *trial)

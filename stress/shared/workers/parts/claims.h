@@ -90,10 +90,17 @@ static bool has_steady_clock(void)
     return is_private && atomic_load(&me.witness->clock_set_at) < me.round_at;
 }
 
+/* The most of a lease that the holder may rely on. A server's clock may be 1 % fast, and a renewed
+ * lock must allow for 10 %. */
+static int64_t reliable_us(int64_t lease_ms)
+{
+    return lease_ms * (me.options.auto_renew ? 900 : 990);
+}
+
 /* A stopped replica confirms nothing, and nor does a quorum's server that must still abstain. */
 static bool is_unconfirmed(void)
 {
-    int64_t began = me.until - (me.lease_ms - me.margin_ms) * 1000;
+    int64_t began = me.until - (reliable_us(me.lease_ms) - me.margin_ms * 1000);
     int64_t lag_since = atomic_load(&me.witness->lag_since);
     int64_t erased_at = atomic_load(&me.witness->erased_at);
     int64_t votes_at = erased_at + abstain_ms_for(me.work->expiry_ms) * 1000;
@@ -103,7 +110,7 @@ static bool is_unconfirmed(void)
     return lacks_replicas || lacks_votes;
 }
 
-/* Checks a new validity. A server's clock may be 1 % fast, and enough servers must confirm a lease.
+/* Checks a new validity. It must allow for clock drift, and enough servers must confirm a lease.
  * Two holders would show a mistake here only in a gap of milliseconds, or after a crash. */
 static void witness_validity(void)
 {
@@ -113,7 +120,7 @@ static void witness_validity(void)
     if (outlasts_max_hold()) {
         suspect_overdrawn();
     }
-    witness_lease_ends(now_us() + me.lease_ms * 990);
+    witness_lease_ends(now_us() + reliable_us(me.lease_ms));
 }
 
 static struct claim own_claim(void)

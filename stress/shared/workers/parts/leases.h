@@ -8,6 +8,7 @@
 enum {
     JOB_ONE_IN = 3,        /* of the extends for the acquire's lease */
     JOB_KEPT_MS = 100,
+    ROUNDING_MS = 3,       /* a renewed lock's validity can end this long before 90 % of its lease */
     FORGET_ONE_IN = 4,     /* of the locks that are left to expire   */
     EXPIRING_MAX_MS = 1000 /* such a lock blocks its key, and the end of the run */
 };
@@ -26,7 +27,8 @@ static int64_t draw_lease(void)
 static int64_t announce_lease(int64_t lease_ms)
 {
     me.lease_ms = lease_ms > me.lease_ms ? lease_ms : me.lease_ms;
-    return now_us() + lease_ms * 900 - me.margin_ms * 1000;
+    int64_t short_by_ms = me.margin_ms + (me.options.auto_renew ? ROUNDING_MS : 0);
+    return now_us() + lease_ms * 900 - short_by_ms * 1000;
 }
 
 /* Call this after the request. Returns whether the lock is still held. */
