@@ -61,6 +61,7 @@ enum {
     INSTRUCTIONS,
     INSTRUCTIONS_NO_FENCE,
     INSTRUCTIONS_CROWDED,
+    INSTRUCTIONS_NO_OPTIONS,
     INSTRUCTIONS_CXX_LOCK,
     INSTRUCTIONS_CXX_MUTEX,
     INSTRUCTIONS_CANCEL,
@@ -104,6 +105,7 @@ figure figures[FIGURES] = {
     {"instructions", 0, NAN, "", "", ""},
     {"instructions_no_fence", 0, NAN, "", "", ""},
     {"instructions_crowded", 0, NAN, "", "", ""},
+    {"instructions_no_options", 0, NAN, "", "", ""},
     {"instructions_cxx_lock", 3, NAN, "", "", ""},
     {"instructions_cxx_mutex", 3, NAN, "", "", ""},
     {"instructions_cancel", 2, NAN, "", "", ""},
@@ -511,8 +513,8 @@ extern "C" __attribute__((noinline)) bool quick_counted_layer(layer *through, bo
 namespace {
 
 /* How this program calls itself. */
-const char *const CLIENTS[] = {"--default", "--no-fence",   "--crowded", "--lock",
-                               "--mutex",   "--like-mutex", "--among"};
+const char *const CLIENTS[] = {"--named", "--no-fence",   "--crowded",    "--lock",
+                               "--mutex", "--like-mutex", "--no-options", "--among"};
 const char TRACED[] = "--traced";
 const char HINTED[] = "--hinted";
 
@@ -556,7 +558,7 @@ bool fill(crowd *handles)
 int be_counted(const std::string &way, const char *url)
 {
     bool crowded = way == CLIENTS[2];
-    if (way == CLIENTS[6]) {
+    if (way == CLIENTS[7]) {
         return run_among(url) ? 0 : 1;
     }
     if (way == CLIENTS[3] || way == CLIENTS[4]) {
@@ -566,9 +568,10 @@ int be_counted(const std::string &way, const char *url)
         return warm && quick_counted_layer(&through, is_mutex) ? 0 : 1;
     }
     dlock_options options = way == CLIENTS[5] ? layer::mutex_options() : dlock_options();
+    options.expiry_ms = way == CLIENTS[5] || way == CLIENTS[6] ? 0 : DLOCK_DEFAULT_EXPIRY_MS;
     options.no_fence = way == CLIENTS[1];
     const char *key = crowded ? "orders:47" : options.no_fence ? "orders:45" : "orders:44";
-    key = options.auto_renew ? "orders:50" : key;
+    key = options.auto_renew ? "orders:50" : way == CLIENTS[6] ? "orders:59" : key;
     crowd handles(url, crowded ? WAITING : 0);
     dlock_factory *factory = handles.factory();
     bool good = factory != nullptr && (!crowded || fill(&handles)) &&
@@ -601,17 +604,18 @@ bool count_client(const bench::server &server)
         return false;
     }
     std::vector<double> counts;
-    for (int i = 0; i < 6; i++) {
+    for (int i = 0; i < 7; i++) {
         counts.push_back(counted_in(server.directory() + "/client" + CLIENTS[i]) / COUNTED);
     }
     for (int i = 0; i < 3; i++) {
-        const std::string dumps = server.directory() + "/client" + CLIENTS[6] + ".";
+        const std::string dumps = server.directory() + "/client" + CLIENTS[7] + ".";
         note(INSTRUCTIONS_CANCEL + i, counted_in(dumps + std::to_string(2 * i + 2)) /
                                           counted_in(dumps + std::to_string(2 * i + 1)));
     }
     note(INSTRUCTIONS, counts[0]);
     note(INSTRUCTIONS_NO_FENCE, counts[1]);
     note(INSTRUCTIONS_CROWDED, counts[2]);
+    note(INSTRUCTIONS_NO_OPTIONS, counts[6]);
     note(INSTRUCTIONS_CXX_LOCK, counts[3] / counts[0]);
     note(INSTRUCTIONS_CXX_MUTEX, counts[4] / counts[5]);
     return failure.empty();
