@@ -185,10 +185,10 @@ TEST(every_option_reaches_the_library)
     const dlock::factory locks = s.open();
     const dlock::lock seat = locks.acquire("seats", dlock::options().holders(2));
     const dlock::lock reader = locks.acquire("config", dlock::options().shared());
-    const dlock::lock bare = locks.acquire("bare", dlock::options().no_fence().margin(ms(20000)));
+    const dlock::lock bare = locks.acquire("bare", dlock::options().no_fence().margin(ms(10000)));
     CHECK(seat.seat() == 0 && locks.acquire("seats", dlock::options().holders(2)).seat() == 1);
     CHECK(reader && reader.seat() == -1);
-    CHECK(bare && bare.fence() == 0 && bare.remaining() <= ms(10000));
+    CHECK(bare && bare.fence() == 0 && bare.remaining() <= ms(27000 - 10000));
     const auto renewed = dlock::options().expiry(ms(3 * SHORT_MS)).renew();
     const dlock::lock kept = locks.acquire("kept", renewed);
     const dlock::lock limited = locks.acquire("limited", dlock::options(renewed).max_hold(ms(0)));

@@ -92,6 +92,29 @@ TEST(a_mutex_renews_unless_it_is_told_not_to)
     CHECK(renewed.is_acquired() && expiring.error() == DLOCK_LOST);
 }
 
+/* A closed connection makes the factory renew at once, so no test waits for a lease of 30 s. */
+TEST(with_no_lease_only_renew_false_prevents_renewal)
+{
+    const dlock::factory locks = s.open();
+    const dlock::lock expiring = locks.acquire("expiring", dlock::options().renew(false));
+    dlock::mutex m(locks, "mutex", dlock::options().renew(false));
+    const std::lock_guard<dlock::mutex> inside(m);
+    const dlock::lock lock = locks.acquire("lock");
+    const dlock::guard guard(locks.get(), "guard");
+    CHECK(expiring && lock && guard);
+    SOON(server_info(&s.server, "stats", "pubsub_channels") > 0);
+
+    for (const char *key : {"expiring", "mutex", "lock", "guard"}) {
+        server_do(&s.server, "PEXPIRE %s 20000", key);
+    }
+    server_do(&s.server, "CLIENT KILL TYPE pubsub");
+    SOON(s.lease("lock") > 20000 && s.lease("guard") > 20000);
+    /* The reply to this comes after every renewal of that round. */
+    CHECK(dlock_inspect(locks.get(), "lock", 0, nullptr, nullptr));
+    CHECK(s.lease("expiring") <= 20000 && s.lease("mutex") <= 20000);
+    CHECK(expiring && m.is_acquired());
+}
+
 TEST(a_loss_is_reported_once_and_lets_no_second_thread_in)
 {
     std::atomic<int> losses{0};
