@@ -221,24 +221,23 @@ TEST(callbacks_wait_for_the_next_call_of_the_program, LIVE_CLOSED)
 
 static void *break_once_the_program_waits(void *unused)
 {
-    dlock_info info = DLOCK_INIT;
-    while (dlock_inspect(it.other, "busy", 0, &info, NULL) && info.waiters == 0) {
+    while (!dlock_is_pending(&it.second)) {
         pause_ms(2);
     }
+    pause_ms(20);   /* the program has its refusal by now, and sleeps */
     (void)dlock_break(it.other, "k", 0, NULL);
     return unused;
 }
 
+/* The wait polls, because a waiter in the queue would wake up by itself. */
 TEST(callbacks_run_in_the_program_while_it_waits_for_another_lock, LIVE_CLOSED)
 {
-    const dlock_options waits = {.wait_ms = 10000};
-    dlock_lock busy = DLOCK_INIT;
+    const dlock_options waits = {.wait_ms = 10000, .no_queue = true, .retry_delay_ms = 10000};
     begin(state);
-    assert_true(dlock_acquire(it.other, &busy, "busy", &(dlock_options){.expiry_ms = AMPLE_MS}));
+    server_do(&it.live->server, "SET busy theirs");
 
     for (int round = 1; round <= ROUNDS; round++) {
         pthread_t breaker;
-        line_wait(&it.live->server, "busy", 0);
         acquire(&it.lock, "k", &watched);
         assert_int_equal(pthread_create(&breaker, NULL, break_once_the_program_waits, NULL), 0);
 
