@@ -275,7 +275,9 @@ static bool sleeps(pid_t pid)
 TEST(a_child_that_a_signal_handler_forks_leaves_the_wait, LIVE_CLOSED)
 {
     begin(state, patient_config());
-    assert_yes(dlock_acquire(it.other, &it.lock, "k", NULL), &it.lock);
+    /* Under TSan, the child of a process with a renewal thread could not start its own. */
+    assert_yes(dlock_acquire(it.other, &it.lock, "k", &(dlock_options){.expiry_ms = AMPLE_MS}),
+               &it.lock);
     const pid_t pid = child_start(wait_and_be_forked, it.live->server.url);
     server_soon(&it.live->server, "ZCARD {k}:queue", 1);
     do {

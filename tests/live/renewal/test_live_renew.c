@@ -1330,7 +1330,8 @@ TEST(a_process_stopped_beyond_its_lease_knows_at_once_and_is_told_once, LIVE_CLO
     for (int i = 0; i < 2; i++) {
         struct shared *shared = (struct shared *)shared_memory(sizeof *shared);
         FRESH(dlock_lock, next);
-        dlock_options waits = {.wait_ms = 10000};
+        /* Under TSan, the child of a process with a renewal thread could not start its own. */
+        dlock_options waits = {.expiry_ms = AMPLE_MS, .wait_ms = 10000};
         (void)snprintf(shared->url, sizeof shared->url, "%s", live->server.url);
         atomic_store(&shared->answer, -1);
         pid_t pid = child_start(sleepy_holder, shared);
