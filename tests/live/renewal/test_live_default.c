@@ -1,5 +1,5 @@
 /* A lock whose acquire names no lease, among real threads: which thread renews it, and where its
- * callbacks run. Its first regular renewal comes after more than 5 s, and no test waits for that. */
+ * callbacks run. Its first regular renewal comes after over 5 s, and no test waits for that. */
 #include "tests/harness/library.h"
 
 #include <pthread.h>

@@ -8,7 +8,7 @@
 enum {
     JOB_ONE_IN = 3,        /* of the extends for the acquire's lease */
     JOB_KEPT_MS = 100,
-    ROUNDING_MS = 3,       /* a renewed lock's validity can end this long before 90 % of its lease */
+    ROUNDING_MS = 3,       /* a renewed lock's validity can be this much under 90 % */
     FORGET_ONE_IN = 4,     /* of the locks that are left to expire   */
     EXPIRING_MAX_MS = 1000 /* such a lock blocks its key, and the end of the run */
 };
