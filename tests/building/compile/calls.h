@@ -20,6 +20,12 @@ static int calls(void)
     factory = dlock_open(closed_port_url(), NULL, &error);
     wrong += factory == NULL || error.code != DLOCK_OK;
     wrong += dlock_acquire(factory, &lock, "key", NULL);
+#ifdef DLOCK_NO_THREADS   /* then a blocking acquire must name a lease */
+    dlock_options named = DLOCK_INIT;
+    named.expiry_ms = DLOCK_DEFAULT_EXPIRY_MS;
+    wrong += dlock_why(&lock)->code != DLOCK_ARGUMENT;
+    wrong += dlock_acquire(factory, &lock, "key", &named);
+#endif
     wrong += dlock_why(&lock)->code != DLOCK_UNREACHABLE;
     wrong += dlock_release(&lock) || dlock_release_all(&lock, 1);
     wrong += dlock_is_acquired(&lock) || dlock_is_degraded(&lock);

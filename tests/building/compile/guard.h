@@ -18,6 +18,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+/* Without threads, a blocking acquire must name a lease. */
+static dlock_options usual_options()
+{
+    dlock_options options = dlock_options();
+#ifdef DLOCK_NO_THREADS
+    options.expiry_ms = DLOCK_DEFAULT_EXPIRY_MS;
+#endif
+    return options;
+}
+
 static dlock_lock *impatient;
 
 static void cancel_it(int)
@@ -29,7 +39,7 @@ static void cancel_it(int)
  * new factory is refused long before. */
 static int guard_waits(dlock_factory *factory, void (dlock::guard::*lock)())
 {
-    dlock::guard guard(factory, "key", dlock_options(), dlock::defer);
+    dlock::guard guard(factory, "key", usual_options(), dlock::defer);
     struct itimerval often = {{0, 300000}, {0, 300000}};
     struct itimerval never = {{0, 0}, {0, 0}};
     int code = DLOCK_OK;
@@ -48,7 +58,7 @@ static int guard_waits(dlock_factory *factory, void (dlock::guard::*lock)())
 /* What a guard holds is given back at the end of its block. */
 static int guard_releases(dlock_factory *factory)
 {
-    dlock_options options = dlock_options();
+    dlock_options options = usual_options();
     dlock_stats stats;
     int wrong = 0;
     options.fail_open = true;
@@ -74,7 +84,7 @@ static int guard_keeps_the_key()
 {
     std::string told;
     dlock_config config = dlock_config();
-    dlock_options options = dlock_options();
+    dlock_options options = usual_options();
     char text[] = "orders:42";
     char bytes[] = {'a', '\0', 'b'};
     int wrong = 0;
@@ -123,7 +133,7 @@ static void serve(int listener)
 /* One guard reads and then writes. Only a reader has no seat. */
 static int guard_shares(dlock_factory *factory)
 {
-    dlock::guard guard(factory, "key", dlock_options(), dlock::defer);
+    dlock::guard guard(factory, "key", usual_options(), dlock::defer);
     int wrong = !guard.try_lock_shared() || dlock_seat(guard.get()) != -1 || !guard.unlock_shared();
 #if __cplusplus >= 201402L
     {
@@ -156,7 +166,7 @@ static int guard_locks()
     nameless.client_name = "";   /* that server would take a name for the release */
     dlock_factory *factory = dlock_open(url, &nameless, nullptr);
     {
-        dlock::guard guard(factory, "key", dlock_options(), dlock::defer);
+        dlock::guard guard(factory, "key", usual_options(), dlock::defer);
         std::unique_lock<dlock::guard> lock(guard);
         wrong += !guard || dlock_fence(guard.get()) != UINT64_C(4294967296);
         wrong += !guard.unlock();
@@ -172,11 +182,15 @@ static int guard_locks()
 static int guards()
 {
     dlock_factory *factory = dlock_open(closed_port_url(), nullptr, nullptr);
-    dlock_options options = dlock_options();
+    dlock_options options = usual_options();
     int wrong = guard_waits(factory, &dlock::guard::lock);
     wrong += guard_waits(factory, &dlock::guard::lock_shared);
     {
+#ifdef DLOCK_NO_THREADS
+        dlock::guard guard(factory, "key", options);
+#else
         dlock::guard guard(factory, "key");
+#endif
         wrong += static_cast<bool>(guard);
         wrong += dlock_why(guard.get())->code != DLOCK_UNREACHABLE;
         wrong += guard.unlock();
