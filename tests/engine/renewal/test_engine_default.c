@@ -311,6 +311,25 @@ TEST(the_release_of_a_lost_lock_reports_the_loss_to_on_event, SCENE)
     run(DEFAULT);
 }
 
+/* Which of the two threads reads a reply is a race, so this sets up its result. */
+TEST(the_renewer_wakes_a_waiting_caller_for_its_callbacks, SCENE)
+{
+    dlock_factory *factory =
+        crowd_join(&the_crowd, &fake_kernel, &(dlock_config){.on_event = count_event});
+    struct pollfd leader = {factory->waker.read_fd, POLLIN, 0};
+
+    dlocki_factory_lock(factory);
+    factory->waits.lead.active = true;
+    (void)dlocki_note(factory, NULL, DLOCK_EVENT_MUTE, NULL);
+    the_world.stepping = true;
+    dlocki_renewer_turn(factory, factory->waker);
+    the_world.stepping = false;
+    factory->waits.lead.active = false;
+    dlocki_factory_unlock(factory);
+
+    assert_int_equal(poll(&leader, 1, 0), 1);
+}
+
 TEST(auto_renew_without_a_lease_reports_each_renewal, SCENE)
 {
     renewed_events = 0;
