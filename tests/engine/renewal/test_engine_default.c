@@ -330,6 +330,28 @@ TEST(the_renewer_wakes_a_waiting_caller_for_its_callbacks, SCENE)
     assert_int_equal(poll(&leader, 1, 0), 1);
 }
 
+static const char *identify(char *host, size_t size)
+{
+    (void)snprintf(host, size, "host");
+    return "program";
+}
+
+TEST(an_unread_reply_to_the_name_causes_no_timeout, SCENE)
+{
+    static dlocki_kernel named;
+    named = fake_kernel;
+    named.identify = identify;
+    dlock_factory *factory =
+        crowd_join(&the_crowd, &named, &(dlock_config){.command_timeout_ms = 50});
+    dlock_lock *lock = new_handle();
+    assert_yes(dlock_acquire(factory, lock, "k", NULL), lock);
+
+    work_in(factory, QUARTER);
+    assert_int_equal(seen_count(DLOCKI_COMMAND_SETNAME), 1);
+    assert_int_equal(the_world.connects, 2);
+    assert_yes(dlock_release(lock), lock);
+}
+
 TEST(auto_renew_without_a_lease_reports_each_renewal, SCENE)
 {
     renewed_events = 0;
