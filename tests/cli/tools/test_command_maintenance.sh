@@ -88,6 +88,7 @@ replicaof 127.0.0.1 ${MASTER##*:}" && set_up "$url" && is_synced "$url" || retur
 sentinel_one_replica() { with_sentinels 1 "$plain"; }
 sentinel_two_replicas() {
     with_sentinels 2 "$(sed -n 's/^    \(min-replicas-\|repl-\)/\1/p' docs/operations.md)" || return
+    ln -s "$(home_of "$MASTER")/conf" "$work/old-master.conf"
     "$dlock" doctor >"$work/sentinel.doctor"
     ask "$MASTER" config set repl-diskless-sync-delay 5 >/dev/null
     "$dlock" doctor >"$work/sentinel.delayed"
@@ -317,6 +318,8 @@ for set_up in one_server:1 sentinel_one_replica:5 sentinel_two_replicas:6 cluste
     check "$name: the holder keeps it" [ -e "$work/$name.kept" ]
     check "$name: the waiter gets it afterwards, with a larger fence" [ -e "$work/$name.handed" ]
 done
+check 'the old master is a replica after its next restart too' \
+    grep -q '^replicaof ' "$work/old-master.conf"
 cat "$work/sentinel.doctor" >"$out"
 check 'the documented replica settings: a resync begins at once' \
     eval 'finds ok "min replicas" && ! finds warning resync'

@@ -51,6 +51,36 @@ $(documented Maintenance)
 $(documented 'A Sentinel set-up' | sed '1,/no failover/d')"
 check 'an old master that keeps a replica is still restarted' says restarted
 
+# watch_master SETTINGS: starts a sentinel for $old_master.
+watch_master() {
+    serve "sentinel monitor main 127.0.0.1 ${old_master##*:} 1
+$1" --sentinel && sentinel=$url
+}
+
+# Sentinel itself would send SLAVEOF, after jobs with replicas=1 have lost their locks.
+as_admin() { redis-cli -u "redis://default:secret@${1#redis://}" "$2" "$3" 2>&1; }
+serve '' '--repl-diskless-sync no' && old_master=$url
+serve '' "--replicaof 127.0.0.1 ${old_master##*:}" && new_master=$url
+for url in "$old_master" "$new_master"; do
+    printf 'config set %s secret\n' masterauth requirepass | ask "$url" >/dev/null
+done
+until_true 60 eval 'as_admin "$new_master" info replication | grep -q master_link_status:up'
+watch_master 'sentinel auth-pass main secret'
+steps 'A Sentinel set-up' SENTINELS="$sentinel" NAME=main REPLICAS= \
+    MASTER="redis://default:secret@${old_master#redis://}"
+check 'the steps attach an old master that has a password and no configuration file' \
+    eval 'is "$status" 0 && as_admin "$old_master" info commandstats | grep -q cmdstat_replicaof'
+
+# Sentinel has begun a failover, and gives it up because the replica has died.
+serve "$plain" && old_master=$url
+watch_master ''
+run 60 env MASTER="$old_master" SENTINELS="$sentinel" NAME=main sh -c "restart() { :; }
+sleep() { :; }
+$(documented Maintenance)
+$(documented 'A Sentinel set-up' | sed '/^tries .* promote/d')"
+check 'a master that was not replaced does not become its own replica' \
+    eval 'stops_with "the master has not changed" && replies "$old_master" role:master info'
+
 running_server=$url
 serve "$plain" && halt "$url"
 steps 'A quorum' SERVERS="$running_server $url" ABSTAIN_S=0
