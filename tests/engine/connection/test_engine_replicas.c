@@ -136,6 +136,106 @@ TEST(no_acquire_is_sent_while_a_wait_for_replicas_blocks)
     crowd_close(crowd);
 }
 
+/* ------------------------------------------------------------------------- a WAIT that blocks */
+
+enum { BLOCKS_MS = 3000, COMMAND_MS = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS };
+
+static const dlock_options long_lease = {.expiry_ms = 600000};
+
+static struct crowd *begin_patient(void)
+{
+    static const dlock_config config = {.replicas = 1, .replicas_timeout_ms = BLOCKS_MS};
+    struct crowd *crowd = crowd_begin(0, LATENCY);
+    world_switches(crowd->world)->replicas = 1;
+    crowd_join(crowd, &fake_kernel, &config);
+    crowd_release(crowd_take(crowd, 0, "warm", &lease));
+    crowd_run(crowd, 10 * LATENCY);
+    return crowd;
+}
+
+/* The next WAIT blocks for this time, and the server runs no later command. 0: for ever. */
+static void block_next_wait(struct crowd *crowd, int64_t span)
+{
+    world_fault(crowd->world, FAULT_STOP, DLOCKI_COMMAND_WAIT)->delay_ms = span;
+}
+
+/* While one WAIT blocks. The server reads that one again when it goes on. */
+static void block_following_wait(struct crowd *crowd)
+{
+    struct fault *fault = world_fault(crowd->world, FAULT_STOP, DLOCKI_COMMAND_WAIT);
+    fault->skip = 1;
+    fault->delay_ms = BLOCKS_MS;
+}
+
+static void start_extend(struct crowd *crowd, struct call *call)
+{
+    assert_true(dlock_extend_start(&call->lock, 0, crowd_done, call));
+    crowd_run(crowd, 10 * LATENCY);
+}
+
+/* Returns the time that the close has taken. */
+static int64_t close_ms(struct crowd *crowd)
+{
+    int64_t began = crowd->world->now;
+    dlock_close(crowd->factories[0]);
+    return crowd->world->now - began;
+}
+
+TEST(a_close_outlasts_a_blocked_wait)
+{
+    struct crowd *crowd = begin_patient();
+    struct call *call = crowd_take(crowd, 0, "k", &long_lease);
+    block_next_wait(crowd, BLOCKS_MS);
+    start_extend(crowd, call);
+
+    assert_in_range(close_ms(crowd), BLOCKS_MS - 10 * LATENCY, BLOCKS_MS);
+    assert_int_equal(world_key_count(crowd->world), 0);
+}
+
+/* The second extend would need another WAIT, ahead of the releases that had no room at first. */
+TEST(a_close_sends_no_further_wait)
+{
+    struct crowd *crowd = begin_patient();
+    struct call *calls[2 * DLOCKI_FLIGHT_MAX];
+    for (int i = 0; i < 2 * DLOCKI_FLIGHT_MAX; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "k%d", i);
+        calls[i] = crowd_take(crowd, 0, key, &long_lease);
+    }
+    block_next_wait(crowd, BLOCKS_MS);
+    start_extend(crowd, calls[0]);
+    start_extend(crowd, calls[1]);
+    block_following_wait(crowd);
+
+    assert_in_range(close_ms(crowd), 0, BLOCKS_MS);
+    assert_int_equal(world_key_count(crowd->world), 0);
+}
+
+TEST(only_the_rest_of_a_blocked_wait_lengthens_a_close)
+{
+    /* The server is silent, but no WAIT was sent. */
+    struct crowd *crowd = begin_patient();
+    crowd_take(crowd, 0, "k", &long_lease);
+    world_fault(crowd->world, FAULT_DEAF, DLOCKI_COMMAND_RELEASE)->times = 0;
+    assert_int_equal(close_ms(crowd), COMMAND_MS);
+
+    /* The WAIT ends early, and then the server is silent. */
+    crowd = begin_patient();
+    struct call *call = crowd_take(crowd, 0, "k", &long_lease);
+    block_next_wait(crowd, BLOCKS_MS / 3);
+    start_extend(crowd, call);
+    world_fault(crowd->world, FAULT_DEAF, DLOCKI_COMMAND_RELEASE)->times = 0;
+    assert_in_range(close_ms(crowd), COMMAND_MS + BLOCKS_MS / 4, COMMAND_MS + BLOCKS_MS / 3);
+
+    /* The WAIT is half over, and never ends. */
+    crowd = begin_patient();
+    call = crowd_take(crowd, 0, "k", &long_lease);
+    block_next_wait(crowd, 0);
+    start_extend(crowd, call);
+    crowd_run(crowd, BLOCKS_MS / 2);
+    assert_in_range(close_ms(crowd), COMMAND_MS + BLOCKS_MS / 3, COMMAND_MS + BLOCKS_MS / 2);
+}
+
 int main(void)
 {
     watchdog(120);
