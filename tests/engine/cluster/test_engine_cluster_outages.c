@@ -79,6 +79,88 @@ TEST(an_attempt_with_retries_visits_at_most_twelve_silent_nodes)
     }
 }
 
+static void confirming_begin(void)
+{
+    cluster_build(MASTERS, 0, MASTERS);
+    join("redis+cluster://s0,s1,s2", &(dlock_config){.replicas = 1, .replicas_timeout_ms = 1000});
+    for (int i = 0; i < MASTERS; i++) {
+        world_switches(on(i))->replicas = 1;
+    }
+    works_again(the_crowd.factories[0], "a");
+    works_again(the_crowd.factories[0], "b");
+    works_again(the_crowd.factories[0], "k");
+}
+
+/* The WAIT of a call for this key will block the connection to its master for a second. */
+static void block_master_of(const char *key)
+{
+    world_fault(&the_world, FAULT_DELAY, DLOCKI_COMMAND_WAIT)->delay_ms = 1000;
+    crowd_acquire(&the_crowd, 0, key, ONCE);
+    run(0);
+}
+
+static void blocked_wait_begin(void)
+{
+    confirming_begin();
+    block_master_of("{k}2");
+    run(SETTLE);
+}
+
+static void move_to_distant_target(int64_t latency_ms)
+{
+    range_of("k")->owner = &cluster.nodes[TARGET];
+    carry_all(SLOT, HOME, TARGET);
+    server_at(TARGET)->latency_ms = latency_ms;
+}
+
+static void assert_no_outage(struct call *call)
+{
+    assert_fails(2000, call, DLOCK_UNREACHABLE);
+    run(2000);
+    outage_end();
+}
+
+#define HASTY (&(dlock_options){.wait_ms = 150, .fail_open = true})
+
+TEST(a_blocked_wait_is_no_outage_of_a_master)
+{
+    blocked_wait_begin();
+    assert_no_outage(ask_for(0, HASTY));
+}
+
+/* The WAIT leaves too little time for the master that the redirection names. */
+TEST(a_blocked_wait_is_no_outage_after_a_redirection)
+{
+    blocked_wait_begin();
+    run(850);
+    works_again(the_crowd.factories[0], "a");   /* an idle connection would get even less time */
+    struct call *call = ask_for(0, HASTY);
+    move_to_distant_target(2 * SETTLE);
+    assert_no_outage(call);
+}
+
+/* The reply to the other call corrects the map, while this one has not been sent. */
+TEST(a_blocked_wait_is_no_outage_after_a_change_of_the_map)
+{
+    confirming_begin();
+    server_at(HOME)->latency_ms = 60;
+    block_master_of("{k}2");
+    struct call *call = ask_for(0, HASTY);
+    move_to_distant_target(60);
+    assert_no_outage(call);
+}
+
+TEST(a_blocked_wait_hides_no_outage_of_another_master)
+{
+    blocked_wait_begin();
+    world_fault(&the_world, FAULT_DEAF, DLOCKI_COMMAND_ASK);
+    struct call *call = crowd_acquire(&the_crowd, 0, "a", HASTY);
+    crowd_finish(&the_crowd, call);
+    assert_true(dlock_is_degraded(&call->lock));
+    run(1000);
+    outage_end();
+}
+
 int main(void)
 {
     watchdog(60);

@@ -236,6 +236,79 @@ TEST(only_the_rest_of_a_blocked_wait_lengthens_a_close)
     assert_in_range(close_ms(crowd), COMMAND_MS + BLOCKS_MS / 3, COMMAND_MS + BLOCKS_MS / 2);
 }
 
+enum { HASTY_MS = 150 };
+
+static const dlock_options hasty = {.expiry_ms = 10000, .wait_ms = HASTY_MS, .fail_open = true};
+
+/* Another program holds "k". The WAIT of another call has just begun to block. */
+static struct crowd *begin_blocked(int64_t span)
+{
+    struct crowd *crowd = begin_patient();
+    ghost_hold(crowd->world, "k", 600000);
+    block_next_wait(crowd, span);
+    crowd_acquire(crowd, 0, "other", &lease);
+    crowd_run(crowd, 10 * LATENCY);
+    return crowd;
+}
+
+static void assert_continues(struct crowd *crowd, struct call *call, bool continues)
+{
+    crowd_finish(crowd, call);
+    assert_int_equal(call->answer, continues);
+    assert_int_equal(dlock_is_degraded(&call->lock), continues);
+    dlock_close(crowd->factories[0]);
+}
+
+TEST(a_blocked_wait_is_no_outage)
+{
+    struct crowd *crowd = begin_blocked(BLOCKS_MS);
+    assert_continues(crowd, crowd_acquire(crowd, 0, "k", &hasty), false);
+
+    /* Nor is the call's own WAIT. */
+    crowd = begin_patient();
+    block_next_wait(crowd, BLOCKS_MS);
+    assert_continues(crowd, crowd_acquire(crowd, 0, "k", &hasty), false);
+}
+
+TEST(a_blocked_wait_is_no_outage_for_a_blocked_loop)
+{
+    struct crowd *crowd = begin_blocked(BLOCKS_MS);
+    struct call *call = crowd_acquire(crowd, 0, "k", &hasty);
+    world_sleep(crowd->world, 2 * HASTY_MS);
+    assert_continues(crowd, call, false);
+}
+
+/* The WAIT may end too late for the reply to the call's own ask. */
+TEST(a_wait_that_has_used_up_the_time_of_a_call_is_no_outage)
+{
+    for (int span = HASTY_MS; span < HASTY_MS + 15 * LATENCY; span++) {
+        struct crowd *crowd = begin_blocked(span);
+        assert_continues(crowd, crowd_acquire(crowd, 0, "k", &hasty), false);
+    }
+}
+
+/* A single attempt has the time for one WAIT, but meets that of another call and then its own. */
+TEST(two_waits_are_no_outage_for_a_single_attempt)
+{
+    struct crowd *crowd = begin_blocked(BLOCKS_MS);
+    block_following_wait(crowd);
+    assert_continues(crowd, crowd_acquire(crowd, 0, "j", &(dlock_options){.fail_open = true}),
+                     false);
+}
+
+TEST(a_silent_server_with_replicas_is_an_outage)
+{
+    /* Its WAIT is overdue. */
+    struct crowd *crowd = begin_blocked(0);
+    crowd_run(crowd, BLOCKS_MS + DLOCKI_SILENCE_MS);
+    assert_continues(crowd, crowd_acquire(crowd, 0, "k", &hasty), true);
+
+    /* It has not even replied to the ask ahead of the WAIT. */
+    crowd = begin_patient();
+    world_fault(crowd->world, FAULT_STOP, DLOCKI_COMMAND_ASK);
+    assert_continues(crowd, crowd_acquire(crowd, 0, "k", &hasty), true);
+}
+
 int main(void)
 {
     watchdog(120);

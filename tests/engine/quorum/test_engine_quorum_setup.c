@@ -642,6 +642,29 @@ TEST(close_releases_within_its_time_limit_although_servers_hang)
     assert_stored("hh...");
 }
 
+static void replicas_begin(void)
+{
+    quorum_begin("...", 0);
+    join(NULL, &(dlock_config){.replicas = 1, .replicas_timeout_ms = 1000});
+    for (int i = 0; i < 3; i++) {
+        world_switches(on(i))->replicas = 1;
+    }
+    works_again(the_crowd.factories[0], "k");
+    run(SETTLE);
+}
+
+TEST(blocked_waits_are_no_outage_of_a_quorum)
+{
+    replicas_begin();
+    struct fault *fault = world_fault(&the_world, FAULT_DELAY, DLOCKI_COMMAND_WAIT);
+    fault->delay_ms = 1000;
+    fault->times = 3;
+    struct call *call = ask_for(0, WITH(.wait_ms = 150, .fail_open = true));
+    assert_fails(200, call, DLOCK_UNREACHABLE);
+    run(1000);
+    quorum_end();
+}
+
 int main(void)
 {
     return run_suite();
