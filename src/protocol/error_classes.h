@@ -179,6 +179,30 @@ static bool dlocki_may_have_run(const dlocki_verdict *verdict)
     return verdict->kind == DLOCKI_VERDICT_DOUBT || verdict->cause == DLOCKI_CAUSE_LOST_BACKEND;
 }
 
+/* The cause for the commands that a failed WAIT was to confirm. */
+static int dlocki_wait_cause(int cause)
+{
+    switch (cause) {
+    case DLOCKI_CAUSE_NONE:
+        return DLOCKI_CAUSE_UNACKED;
+    case DLOCKI_CAUSE_DENIED:
+        return DLOCKI_CAUSE_WAIT_DENIED;
+    case DLOCKI_CAUSE_UNKNOWN:
+    case DLOCKI_CAUSE_MISSING:
+        return DLOCKI_CAUSE_WAIT_MISSING;
+    default:
+        return cause;
+    }
+}
+
+/* Can retrying not fix this error? If only WAIT was refused, the command itself has run, so its
+ * verdict is DOUBT. */
+static bool dlocki_is_refusal(const dlocki_verdict *verdict)
+{
+    return verdict->kind == DLOCKI_VERDICT_REFUSED || verdict->cause == DLOCKI_CAUSE_WAIT_DENIED ||
+           verdict->cause == DLOCKI_CAUSE_WAIT_MISSING;
+}
+
 /* Would the server's own words say more than the text of this cause? */
 static bool dlocki_is_vague(int cause)
 {

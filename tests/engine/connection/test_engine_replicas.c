@@ -309,6 +309,120 @@ TEST(a_silent_server_with_replicas_is_an_outage)
     assert_continues(crowd, crowd_acquire(crowd, 0, "k", &hasty), true);
 }
 
+/* --------------------------------------------------------------------- a WAIT that is refused */
+
+static const struct {
+    const char *reply;
+    int cause;
+} refusals[] = {
+    {"-NOPERM this user has no permissions to run the 'wait' command\r\n", DLOCK_CAUSE_DENIED},
+    {"-ERR unknown command 'WAIT', with args beginning with: '2' '200' \r\n", DLOCK_CAUSE_OTHER},
+    {"-ERR unsupported command 'wait'\r\n", DLOCK_CAUSE_OTHER},
+};
+
+static void answer_each_wait(struct crowd *crowd, const char *reply)
+{
+    world_answer(crowd->world, DLOCKI_COMMAND_WAIT, reply)->times = 0;
+}
+
+static void assert_names_wait(const dlock_lock *lock)
+{
+    assert_non_null(strstr(dlock_why(lock)->text, "WAIT, which the option replicas needs"));
+    assert_null(strstr(dlock_why(lock)->text, "Its keys"));
+}
+
+static void assert_refuses_wait(bool answer, const dlock_lock *lock, int cause)
+{
+    assert_no(answer, lock, DLOCK_REFUSED);
+    assert_int_equal(dlock_cause(lock), cause);
+    assert_names_wait(lock);
+}
+
+TEST(a_refused_wait_ends_an_acquire_at_once)
+{
+    static const dlock_options options = {.expiry_ms = 10000, .wait_ms = 60000, .fail_open = true};
+    for (size_t i = 0; i < COUNT(refusals); i++) {
+        struct crowd *crowd = begin();
+        answer_each_wait(crowd, refusals[i].reply);
+        struct call *call = crowd_acquire(crowd, 0, "k", &options);
+        crowd_run(crowd, 30 * LATENCY);
+
+        assert_int_equal(call->told, 1);
+        assert_refuses_wait(call->answer, &call->lock, refusals[i].cause);
+        assert_string_equal(world_holder(crowd->world, "k"), "");
+        end(crowd);
+    }
+}
+
+TEST(a_refused_wait_ends_the_confirmation_of_a_hand_off)
+{
+    for (size_t i = 0; i < COUNT(refusals); i++) {
+        struct crowd *crowd = begin();
+        ghost_hold(crowd->world, "k", 60000);
+        struct call *call = crowd_acquire(crowd, 0, "k", &waits);
+        crowd_run(crowd, 30 * LATENCY);
+        answer_each_wait(crowd, refusals[i].reply);
+        int asks = world_seen(crowd->world, DLOCKI_COMMAND_ASK);
+        ghost_release(crowd->world);
+        crowd_run(crowd, 30 * LATENCY);
+
+        assert_int_equal(call->told, 1);
+        assert_refuses_wait(call->answer, &call->lock, refusals[i].cause);
+        assert_int_equal(world_seen(crowd->world, DLOCKI_COMMAND_ASK), asks);
+        assert_string_equal(world_holder(crowd->world, "k"), "");
+        end(crowd);
+    }
+}
+
+TEST(a_refused_wait_fails_an_extend_and_an_adoption_but_spares_the_holder)
+{
+    for (size_t i = 0; i < COUNT(refusals); i++) {
+        struct crowd *crowd = begin();
+        dlock_lock *lock = &crowd_take(crowd, 0, "k", &lease)->lock;
+        answer_each_wait(crowd, refusals[i].reply);
+        assert_refuses_wait(dlock_extend(lock, 0), lock, refusals[i].cause);
+
+        dlock_lock heir = DLOCK_INIT;
+        dlock_factory *other = crowd_join(crowd, &fake_kernel, &(dlock_config){.replicas = 1});
+        bool adopted = dlock_adopt(other, &heir, "k", dlock_owner(lock), &lease);
+        assert_refuses_wait(adopted, &heir, refusals[i].cause);
+        assert_yes(dlock_release(lock), lock);
+        end(crowd);
+    }
+}
+
+/* As after any refused renewal, the lock is held until its validity ends. */
+TEST(the_loss_of_a_renewed_lock_names_a_refused_wait)
+{
+    struct crowd *crowd = begin();
+    struct call *call =
+        crowd_take(crowd, 0, "k", &(dlock_options){.expiry_ms = 10000, .auto_renew = true});
+    answer_each_wait(crowd, refusals[0].reply);
+    crowd_run(crowd, 10000);
+
+    assert_int_equal(call->lost, 1);
+    assert_names_wait(&call->lock);
+    assert_string_equal(world_holder(crowd->world, "k"), "");
+    end(crowd);
+}
+
+TEST(an_acquire_outlasts_a_passing_error_of_wait)
+{
+    static const char *const replies[] = {
+        "-ERR WAIT cannot be used with replica instances.\r\n",
+        "-UNBLOCKED force unblock from blocking operation, instance state changed\r\n",
+        "-LOADING Redis is loading the dataset in memory\r\n",
+        "-CLUSTERDOWN The cluster is down\r\n",
+        "-upstream failure\r\n",
+    };
+    for (size_t i = 0; i < COUNT(replies); i++) {
+        struct crowd *crowd = begin();
+        world_answer(crowd->world, DLOCKI_COMMAND_WAIT, replies[i]);
+        crowd_release(crowd_take(crowd, 0, "k", &waits));
+        end(crowd);
+    }
+}
+
 int main(void)
 {
     watchdog(120);

@@ -665,6 +665,18 @@ TEST(blocked_waits_are_no_outage_of_a_quorum)
     quorum_end();
 }
 
+TEST(a_quorum_that_denies_wait_refuses_the_lock)
+{
+    replicas_begin();
+    world_answer(&the_world, DLOCKI_COMMAND_WAIT, "-NOPERM no wait\r\n")->times = 0;
+    struct call *call = ask_for(0, WITH(.wait_ms = 60000, .fail_open = true));
+    assert_fails(SETTLE, call, DLOCK_REFUSED);
+    assert_mentions(dlock_why(&call->lock)->text, "WAIT");
+    run(SETTLE);
+    assert_stored("...");
+    quorum_end();
+}
+
 int main(void)
 {
     return run_suite();

@@ -143,6 +143,21 @@ TEST(without_a_replica_the_grant_is_released_and_does_not_fail_open)
     }
 }
 
+/* No replica that joins can cure that. */
+TEST(a_refused_wait_does_not_resume_the_pause)
+{
+    struct crowd *crowd = begin_careful();
+    crowd_release(crowd_take(crowd, CAREFUL, "k", &(dlock_options){.expiry_ms = 10000}));
+    fail_over(crowd);
+    world_answer(crowd->world, DLOCKI_COMMAND_WAIT, "-NOPERM no wait\r\n")->times = 0;
+    struct call *call = crowd_acquire(crowd, CAREFUL, "k", &(dlock_options){.expiry_ms = 10000});
+    crowd_run(crowd, JOINS_AFTER);
+
+    assert_int_equal(call->told, 1);
+    assert_no(call->answer, &call->lock, DLOCK_REFUSED);
+    crowd_close(crowd);
+}
+
 int main(void)
 {
     return run_suite();
