@@ -181,7 +181,7 @@ TEST(without_randomness_nothing_is_opened)
 TEST(without_randomness_nothing_is_asked_for)
 {
     dlock_factory *factory = open_factory(MISSING_SOCKET_URL, NULL);
-    dlock_options options = {.wait_ms = 5000};
+    dlock_options options = {.expiry_ms = 30000, .wait_ms = 5000};   /* no thread sees the fakes */
     dlock_lock lock = DLOCK_INIT;
     fake_system(&fails, &absent, &works);
     assert_no(dlock_acquire(factory, &lock, "key", &options), &lock, DLOCK_UNREACHABLE);
