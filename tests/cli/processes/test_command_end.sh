@@ -32,8 +32,8 @@ check 'renewals fail: nothing goes on' silent
 
 key=gone
 tick exit --lease 600 --grace 60
-run_beside "$dlock" break "$key"
-check 'break: status 0' is "$status" 0
+"$dlock" break "$key"   # not into $out, where its line would overwrite that of the holder
+check 'break: status 0' is "$?" 0
 ends
 check 'broken: status 75' is "$status" 75
 check 'broken: says so in one line' is "$(grep -c '^dlock: lost gone: ' "$out")" 1
