@@ -46,6 +46,7 @@ enum {
 #include "tests/model/comparison/cluster.h"
 #include "tests/model/comparison/sentinel.h"
 #include "tests/model/comparison/alone.h"
+#include "tests/model/comparison/electors.h"
 
 static int begin(void **state)
 {

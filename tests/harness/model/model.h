@@ -114,6 +114,40 @@ struct model_master {
     int epoch;                      /* grows with each failover                             */
 };
 
+/* Another sentinel, as a sentinel knows it. */
+struct model_peer {
+    const char *host;
+    int port;
+    const char *id;                 /* 40 hex digits                                        */
+    int64_t silent_ms;              /* last-ok-ping-reply                                   */
+};
+
+/* What a sentinel has heard. The caller owns it, and may change it between commands. */
+struct model_watch {
+    int64_t silent_ms;              /* last-ok-ping-reply of the master; negative: omitted  */
+    int quorum;
+    int replicas;                   /* num-slaves, which includes the dead ones             */
+    const struct model_peer *peers;
+    int peer_count;                 /* num-other-sentinels                                  */
+};
+
+/* A connected replica, as its master lists it. */
+struct model_replica {
+    const char *host;
+    int port;
+    const char *state;              /* NULL = online; or wait_bgsave, send_bulk             */
+    int64_t offset;                 /* that it has acknowledged                             */
+    int lag;                        /* seconds since its last acknowledgement               */
+};
+
+/* What INFO says about replicas. The caller owns it, and may change it between commands. The reply
+ * to WAIT does not follow from it: that is the switch `replicas`. */
+struct model_replication {
+    const struct model_replica *replicas;
+    int count;                      /* connected_slaves                                     */
+    int64_t offset;                 /* master_repl_offset                                   */
+};
+
 enum { MODEL_SLOTS = 16384 };
 
 struct model_node {
@@ -122,6 +156,15 @@ struct model_node {
     int port;
     const char *id;                 /* 40 hex digits                                        */
     const struct model_node *master;   /* NULL, unless it is a replica                      */
+};
+
+/* What one node has heard from another one on the cluster's bus. */
+struct model_link {
+    int64_t ping_sent_ms;           /* of the oldest ping without a pong; 0 = none. Both    */
+    int64_t pong_received_ms;       /* times are by the clock of the node that is asked     */
+    bool suspected;                 /* the flag "fail?"                                     */
+    bool failed;                    /* the flag "fail"; CLUSTER SLOTS omits such a replica  */
+    bool disconnected;
 };
 
 struct model_slots {
@@ -158,6 +201,11 @@ struct model_switches {
     bool no_epoch;                  /* SENTINEL MASTER                                      */
     bool no_info;                   /* INFO                                                 */
     bool no_cluster_slots;          /* CLUSTER SLOTS                                        */
+    bool no_cluster_nodes;          /* CLUSTER NODES                                        */
+    bool no_peers;                  /* SENTINEL SENTINELS                                   */
+    bool no_wait;                   /* WAIT                                                 */
+    bool no_time;                   /* TIME                                                 */
+    bool lacks_wait;                /* WAIT is an unknown command                           */
     bool lacks_scripts;             /* EVAL and EVALSHA are unknown commands                */
     bool has_set_ifeq;              /* SET with IFEQ, as in Valkey 8.1 and Redis 8.4        */
     bool has_delifeq;               /* DELIFEQ, as in Valkey 9.0                            */
@@ -176,10 +224,15 @@ struct model_switches {
     bool watched;                   /* a sentinel subscribes to its channel here            */
     int64_t started_us;             /* INFO counts the uptime from here                     */
     const struct model_cluster *cluster;   /* NULL, unless it is a node of that cluster     */
+    const struct model_link *links;        /* one for each of its nodes, in their order;
+                                       NULL: CLUSTER NODES is unknown                       */
     int databases;                  /* 0 = 16                                               */
     int monitors;                   /* subscribed to all channels by PSUBSCRIBE *: PUBLISH
                                        counts them, PUBSUB NUMSUB does not                  */
     int replicas;                   /* that have all that was written, as WAIT says         */
+    const struct model_replication *replication;   /* NULL: INFO only counts `replicas`     */
+    const struct model_watch *watch;     /* NULL: SENTINEL MASTER omits these fields, and
+                                       SENTINEL SENTINELS is unknown                        */
     const struct model_master *master;   /* it is a sentinel, and says where that is; NULL:
                                        it is a server                                       */
 };

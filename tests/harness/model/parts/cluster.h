@@ -153,19 +153,26 @@ static void put_node(struct model_reply *out, const struct model_node *node)
     put_number(out, '*', 0);
 }
 
+static bool is_listed_replica(const struct call *call, int node, const struct model_node *owner)
+{
+    const struct model_switches *switches = &call->model->switches;
+    const bool has_failed = switches->links != NULL && switches->links[node].failed;
+    return switches->cluster->nodes[node].master == owner && !has_failed;
+}
+
 static void put_range(struct call *call, int first, int last, const struct model_node *owner)
 {
     const struct model_cluster *cluster = call->model->switches.cluster;
     int replicas = 0;
     for (int i = 0; i < cluster->node_count; i++) {
-        replicas += cluster->nodes[i].master == owner;
+        replicas += is_listed_replica(call, i, owner);
     }
     put_number(call->out, '*', 3 + replicas);
     put_number(call->out, ':', first);
     put_number(call->out, ':', last);
     put_node(call->out, owner);
     for (int i = 0; i < cluster->node_count; i++) {
-        if (cluster->nodes[i].master == owner) {
+        if (is_listed_replica(call, i, owner)) {
             put_node(call->out, &cluster->nodes[i]);
         }
     }
@@ -203,6 +210,50 @@ static void run_slots(struct call *call)
             put_range(call, slot, next - 1, owner);
         }
     }
+}
+
+static void put_slots_of(struct call *call, const struct model_node *node)
+{
+    const struct model_cluster *cluster = call->model->switches.cluster;
+    for (int slot = 0, next; slot < MODEL_SLOTS; slot = next) {
+        next = owner_changes_at(cluster, slot);
+        if (range_of(cluster, slot).owner != node) {
+            continue;
+        }
+        put_format(call->out, " %d", slot);
+        if (next - 1 > slot) {
+            put_format(call->out, "-%d", next - 1);
+        }
+    }
+}
+
+/* Every epoch is 0, and slots that migrate are not marked. */
+static void put_node_line(struct call *call, const struct model_node *node,
+                          const struct model_link *link)
+{
+    const bool is_myself = node->model == call->model;
+    const char *suspicion = link->suspected ? ",fail?" : "";
+    put_format(call->out, "%s %s:%d@%d %s%s%s %s %lld %lld 0 %s", node->id,
+               node->host != NULL ? node->host : "", node->port, node->port + 10000,
+               is_myself ? "myself," : "", node->master != NULL ? "slave" : "master",
+               link->failed ? ",fail" : suspicion, node->master != NULL ? node->master->id : "-",
+               is_myself ? 0 : (long long)link->ping_sent_ms, (long long)link->pong_received_ms,
+               link->disconnected && !is_myself ? "disconnected" : "connected");
+    put_slots_of(call, node);
+    put(call->out, "\n", 1);
+}
+
+static void run_nodes(struct call *call)
+{
+    const struct model_cluster *cluster = call->model->switches.cluster;
+    const size_t start = call->out->length;
+    if (!is_node(call)) {
+        return;
+    }
+    for (int i = 0; i < cluster->node_count; i++) {
+        put_node_line(call, &cluster->nodes[i], &call->model->switches.links[i]);
+    }
+    put_as_bulk(call->out, start);
 }
 
 #endif /* MODEL_CLUSTER_H */

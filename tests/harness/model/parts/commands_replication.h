@@ -13,29 +13,54 @@ static bool wants_section(const struct call *call, const char *name)
     return wanted && call->model->switches.master == NULL;
 }
 
+static void put_server_section(struct call *call)
+{
+    const struct model_switches *switches = &call->model->switches;
+    const char *zeros = "0000000000000000000000000000000000000000";
+    /* A real server subtracts whole seconds, so its uptime can be almost 1 s too long. */
+    long long uptime = call->now_us / 1000000 - switches->started_us / 1000000;
+    put_format(call->out, "# Server\r\nredis_mode:%s\r\nrun_id:%.40s\r\nuptime_in_seconds:%lld\r\n",
+               switches->cluster != NULL ? "cluster" : "standalone",
+               switches->run_id != NULL ? switches->run_id : zeros, uptime);
+}
+
+static void put_replicas(struct model_reply *out, const struct model_replication *replication)
+{
+    for (int i = 0; i < replication->count; i++) {
+        const struct model_replica *replica = &replication->replicas[i];
+        put_format(out, "slave%d:ip=%s,port=%d,state=%s,offset=%lld,lag=%d\r\n", i,
+                   replica->host != NULL ? replica->host : "127.0.0.1", replica->port,
+                   replica->state != NULL ? replica->state : "online", (long long)replica->offset,
+                   replica->lag);
+    }
+    put_format(out, "master_repl_offset:%lld\r\n", (long long)replication->offset);
+}
+
+static void put_replication_section(struct call *call)
+{
+    const struct model_switches *switches = &call->model->switches;
+    const struct model_replication *replication = switches->replication;
+    const int connected = replication != NULL ? replication->count : switches->replicas;
+    put_format(call->out, "# Replication\r\nrole:%s\r\nconnected_slaves:%d\r\n",
+               switches->read_only ? "slave" : "master", connected);
+    if (replication != NULL) {
+        put_replicas(call->out, replication);
+    }
+    put_format(call->out, "repl_backlog_active:%d\r\n", connected > 0 || switches->had_replicas);
+}
+
 /* Only the fields that the library reads. */
 static void run_info(struct call *call)
 {
-    const struct model_switches *switches = &call->model->switches;
-    char text[256] = "";
-    int length = 0;
+    const size_t start = call->out->length;
     if (wants_section(call, "server")) {
-        const char *zeros = "0000000000000000000000000000000000000000";
-        /* A real server subtracts whole seconds, so its uptime can be almost 1 s too long. */
-        long long uptime = call->now_us / 1000000 - switches->started_us / 1000000;
-        length = snprintf(text, sizeof text,
-                          "# Server\r\nredis_mode:%s\r\nrun_id:%.40s\r\nuptime_in_seconds:%lld\r\n",
-                          switches->cluster != NULL ? "cluster" : "standalone",
-                          switches->run_id != NULL ? switches->run_id : zeros, uptime);
+        put_server_section(call);
     }
     if (wants_section(call, "replication")) {
-        (void)snprintf(text + length, sizeof text - (size_t)length,
-                       "%s# Replication\r\nrole:%s\r\nconnected_slaves:%d\r\n"
-                       "repl_backlog_active:%d\r\n",
-                       length > 0 ? "\r\n" : "", switches->read_only ? "slave" : "master",
-                       switches->replicas, switches->replicas > 0 || switches->had_replicas);
+        put_format(call->out, "%s", call->out->length > start ? "\r\n" : "");
+        put_replication_section(call);
     }
-    put_text(call->out, text);
+    put_as_bulk(call->out, start);
 }
 
 static void run_wait(struct call *call)
@@ -66,42 +91,89 @@ static bool knows_master(const struct call *call)
     return name != NULL && same_bytes(call->argv[2], call->lengths[2], name, strlen(name));
 }
 
-/* Up to nine of the twenty fields that a real sentinel has, and one that only a leader has. */
+/* A field of a sentinel's reply. One without a value is omitted. */
+struct field {
+    const char *name;
+    const char *value;
+};
+
+static void put_fields(struct model_reply *out, const struct field *fields, size_t count)
+{
+    long long present = 0;
+    for (size_t i = 0; i < count; i++) {
+        present += fields[i].value != NULL;
+    }
+    put_number(out, '*', 2 * present);
+    for (size_t i = 0; i < count; i++) {
+        if (fields[i].value != NULL) {
+            put_text(out, fields[i].name);
+            put_text(out, fields[i].value);
+        }
+    }
+}
+
+static const char *as_text(long long number, char *text)
+{
+    (void)integer_text(number, text);
+    return text;
+}
+
+/* Of the twenty fields that a real sentinel has, those that the library reads. Only a leader has
+ * failover-state. */
 static void run_master(struct call *call)
 {
-    const struct model_master *master = call->model->switches.master;
-    char epoch[DIGITS_MAX];
-    char port[DIGITS_MAX];
-    char seen[DIGITS_MAX];
     const struct model_switches *switches = &call->model->switches;
-    const char *id = switches->master_id != NULL ? switches->master_id : "";
+    const struct model_master *master = switches->master;
+    const struct model_watch *watch = switches->watch;
+    const bool tells_silence = watch != NULL && watch->silent_ms >= 0;
     const char *flags = switches->master_lost ? "master,disconnected" : "master";
-    const char *fields[][2] = {
+    char texts[7][DIGITS_MAX];
+    const struct field fields[] = {
         {"name", master->name},
         {"ip", master->host},
-        {"port", port},
-        {"runid", id},
+        {"port", as_text(master->port, texts[0])},
+        {"runid", switches->master_id != NULL ? switches->master_id : ""},
         {"flags", switches->failover_state != NULL ? switches->failover_flags : flags},
         {"failover-state", switches->failover_state},
-        {"info-refresh", seen},
-        {"config-epoch", epoch},
-        {"num-other-sentinels", switches->other_sentinels},
-        {"quorum", "2"},
+        {"last-ok-ping-reply", tells_silence ? as_text(watch->silent_ms, texts[1]) : NULL},
+        {"info-refresh", as_text(switches->master_seen_ms, texts[2])},
+        {"config-epoch", as_text(master->epoch, texts[3])},
+        {"num-slaves", watch != NULL ? as_text(watch->replicas, texts[4]) : NULL},
+        {"num-other-sentinels",
+         watch != NULL ? as_text(watch->peer_count, texts[5]) : switches->other_sentinels},
+        {"quorum", watch != NULL ? as_text(watch->quorum, texts[6]) : "2"},
     };
+    if (knows_master(call)) {
+        put_fields(call->out, fields, sizeof fields / sizeof *fields);
+    } else {
+        put_error(call, "ERR No such master with that name");
+    }
+}
+
+static void put_peer(struct model_reply *out, const struct model_peer *peer)
+{
+    char texts[2][DIGITS_MAX];
+    const struct field fields[] = {
+        {"name", peer->id},
+        {"ip", peer->host},
+        {"port", as_text(peer->port, texts[0])},
+        {"runid", peer->id},
+        {"flags", "sentinel"},
+        {"last-ok-ping-reply", as_text(peer->silent_ms, texts[1])},
+    };
+    put_fields(out, fields, sizeof fields / sizeof *fields);
+}
+
+static void run_sentinels(struct call *call)
+{
+    const struct model_watch *watch = call->model->switches.watch;
     if (!knows_master(call)) {
         put_error(call, "ERR No such master with that name");
         return;
     }
-    (void)snprintf(port, sizeof port, "%d", master->port);
-    (void)snprintf(seen, sizeof seen, "%d", switches->master_seen_ms);
-    (void)snprintf(epoch, sizeof epoch, "%d", master->epoch);
-    int optional = (switches->failover_state != NULL) + (switches->other_sentinels != NULL);
-    put_number(call->out, '*', 2 * (8 + optional));
-    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
-        if (fields[i][1] != NULL) {
-            put_text(call->out, fields[i][0]);
-            put_text(call->out, fields[i][1]);
-        }
+    put_number(call->out, '*', watch->peer_count);
+    for (int i = 0; i < watch->peer_count; i++) {
+        put_peer(call->out, &watch->peers[i]);
     }
 }
 

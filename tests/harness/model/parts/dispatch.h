@@ -47,6 +47,7 @@ static const struct command commands[] = {
     {"delex", 4, KEYED | WRITES, run_delex},
     {"asking", 1, 0, run_asking},
     {"cluster|slots", 2, 0, run_slots},
+    {"cluster|nodes", 2, 0, run_nodes},
     {"cluster|keyslot", 3, 0, run_keyslot},
     {"hello", 2, NOT_IN_SCRIPTS | SENTINELS_TOO, run_hello},
     {"select", 2, 0, run_select},
@@ -60,6 +61,7 @@ static const struct command commands[] = {
     {"wait", 3, NOT_IN_SCRIPTS, run_wait},
     {"sentinel|myid", 2, SENTINELS_ONLY, run_myid},
     {"sentinel|master", 3, SENTINELS_ONLY, run_master},
+    {"sentinel|sentinels", 3, SENTINELS_ONLY, run_sentinels},
     {"sentinel|get-master-addr-by-name", 3, SENTINELS_ONLY, run_get_master},
 };
 
@@ -85,6 +87,9 @@ static bool is_lacking(const struct model_switches *switches, void (*run)(struct
 {
     return (run == run_eval && switches->lacks_scripts) ||
            (run == run_myid && switches->run_id == NULL) ||
+           (run == run_wait && switches->lacks_wait) ||
+           (run == run_nodes && switches->links == NULL) ||
+           (run == run_sentinels && switches->watch == NULL) ||
            (run == run_delifeq && !switches->has_delifeq) ||
            (run == run_delex && !switches->has_delex);
 }
@@ -118,7 +123,10 @@ static bool is_forbidden(const struct call *call)
     return (run == run_publish && switches->no_publish) ||
            (run == run_numsub && switches->no_pubsub) ||
            (run == run_subscribe && switches->no_subscribe) ||
-           (run == run_info && switches->no_info) ||
+           (run == run_info && switches->no_info) || (run == run_wait && switches->no_wait) ||
+           (run == run_time && switches->no_time) ||
+           (run == run_nodes && switches->no_cluster_nodes) ||
+           (run == run_sentinels && switches->no_peers) ||
            (run == run_slots && switches->no_cluster_slots) ||
            (run == run_master && switches->no_epoch) || (run == run_eval && switches->no_scripts);
 }

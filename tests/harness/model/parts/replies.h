@@ -98,6 +98,33 @@ static void put_error(struct call *call, const char *format, ...)
     put_line(call->out, '-', text, strlen(text));
 }
 
+/* Appends to a text that put_as_bulk() will frame. */
+static void put_format(struct model_reply *out, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+static void put_format(struct model_reply *out, const char *format, ...)
+{
+    char text[512];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    put(out, text, strlen(text));
+}
+
+/* Turns all that was appended since `start` into one bulk string. */
+static void put_as_bulk(struct model_reply *out, size_t start)
+{
+    char head[DIGITS_MAX];
+    const size_t count = out->length - start;
+    const size_t length = (size_t)snprintf(head, sizeof head, "$%zu\r\n", count);
+    (void)reply_room(out, length);
+    memmove(out->bytes + start + length, out->bytes + start, count);
+    memcpy(out->bytes + start, head, length);
+    out->length += length;
+    put(out, "\r\n", 2);
+}
+
 /* A number as a script hands it to a command, and a score as it is answered. */
 static size_t double_text(double number, char *text)
 {
