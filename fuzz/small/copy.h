@@ -48,8 +48,8 @@ static inline void copy_case(void)
 
     struct draft draft = {0};
     struct draft want = {0};
-    dlocki_text copy = {.only_names = dice_one_in(3)};
-    if (copy.only_names) {
+    dlocki_text copy = {.sift = dice_one_in(3) ? dlocki_names_sift : NULL};
+    if (copy.sift != NULL) {
         copy_names_write(&draft, &want);
     } else {
         copy_values_write(&draft, &want);

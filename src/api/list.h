@@ -24,7 +24,7 @@ static dlocki_query dlocki_names_query(int server, char *bytes, size_t size)
     dlocki_query query = dlocki_query_for("CLIENT LIST", server, bytes, size);
     query.by_key = true;
     query.is_single = true;
-    query.reply.only_names = true;
+    query.reply.sift = dlocki_names_sift;
     return query;
 }
 
