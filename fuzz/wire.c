@@ -447,30 +447,38 @@ static void command_share(dlocki_command *command, unsigned how)
     command->seat = command->holders - 1;
 }
 
-/* Fills a connection that holds back one reply: with this command, then with short commands, and
+/* Fills a connection that holds back two replies: with this command, then with short commands, and
  * then with a WAIT. A dialogue cannot do that, because its few calls leave flights free. */
 static void crowd_try(dlocki_command command, size_t used)
 {
     static dlock_factory crowded;
     dlock_factory *factory = (dlock_factory *)memset(&crowded, 0, sizeof crowded);
-    static dlocki_acks acks;
-    acks = (dlocki_acks){.needed = true, .count = 1};
+    dlocki_acks *acks = dlocki_acks_new(factory);
+    FUZZ_CHECK(acks != NULL);
+    acks->needed = true;
+    acks->count = 2;
+    factory->replicas = 1;
+
     dlocki_node *node = &factory->node;
     dlocki_link *link = &node->link;
     node->factory = factory;
-    node->acks = &acks;
+    node->acks = acks;
     link->node = node;
     link->state = DLOCKI_LINK_OPEN;
     link->out.to = used;
     while (dlocki_launch(node, &command) != NULL) {
-        FUZZ_CHECK(link->connection.flight_count + acks.count < DLOCKI_FLIGHT_MAX);
+        const int flights = link->connection.flight_count;
+        const bool may_be_held_back = command.kind <= DLOCKI_COMMAND_EXTEND;
+        FUZZ_CHECK(flights < DLOCKI_FLIGHT_MAX);
+        FUZZ_CHECK(!may_be_held_back || flights + acks->count <= acks->room);
     }
     while (dlocki_link_has_room(link)) {
         dlocki_put_ping(link);
     }
-    dlocki_acks_request(node);
+    dlocki_wait_request(node);
     FUZZ_CHECK(link->connection.flight_count <= DLOCKI_FLIGHT_MAX &&
                link->out.to <= DLOCKI_OUT_MAX);
+    dlocki_acks_free(factory, acks);
 }
 
 /* Commands into a buffer that has bytes in it already, some of them sent. */

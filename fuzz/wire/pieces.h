@@ -21,7 +21,8 @@ enum pieces_form { PIECES_TEXT, PIECES_NAMES, PIECES_MAP, PIECES_FORMS };
 /* Copies a reply into a buffer of this size, and returns the length of the copy. */
 static size_t pieces_copy(const struct dialogue *world, enum pieces_form form, size_t size)
 {
-    dlocki_text copy = {fuzz_copy("", 0, size), size, 0, form == PIECES_NAMES};
+    dlocki_text copy = {fuzz_copy("", 0, size), size, 0, NULL};
+    copy.sift = form == PIECES_NAMES ? dlocki_names_sift : NULL;
     dlocki_reply reply;
     void *parsed = NULL;
     redisReader *reader = dlocki_reader_open(&reply);
