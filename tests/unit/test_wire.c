@@ -52,9 +52,9 @@ TEST(a_name_with_a_nul_hides_no_other_name)
 {
     static const char clients[] = "id=1 name=dlock:a\0b db=0\nid=2 name=dlock:c db=0\n";
     char names[64] = "";
-    dlocki_text copy = {names, sizeof names, 0, true};
+    dlocki_text copy = {names, sizeof names, 0, dlocki_names_sift};
 
-    dlocki_names_copy(&copy, clients, sizeof clients - 1);
+    dlocki_names_sift(&copy, (dlocki_part){clients, clients + sizeof clients - 1});
     assert_string_equal(names, "dlock:c\n");
 }
 

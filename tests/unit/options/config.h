@@ -28,7 +28,7 @@ static const struct {
     {"timeout", {.command_timeout_ms = INT32_MIN}},
     {"timeout", {.connect_timeout_ms = -1, .command_timeout_ms = 1000}},
     {"timeout", {.replicas = 1, .replicas_timeout_ms = -1}},
-    {"replicas", {.replicas = -1}},
+    {"replicas", {.replicas = -2}},
     {"replicas", {.replicas_timeout_ms = 100}},
     {"alloc", {.alloc = some_alloc}},
     {"alloc", {.free = some_free}},
