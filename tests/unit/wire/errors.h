@@ -28,6 +28,8 @@ static const error_case error_cases[] = {
     {"MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist",
      LATER},
     {"NOREPLICAS Not enough good replicas to write." SUFFIX, LATER},
+    {"ERR WAIT cannot be used with replica instances.", LATER},
+    {"UNBLOCKED force unblock from blocking operation, instance state changed", LATER},
     {"MOVED 3999 127.0.0.1:6381", REFUSAL},
     {"ASK 3999 127.0.0.1:6381", REFUSAL},
     {"TRYAGAIN Multiple keys request during rehashing of slot", LATER},
