@@ -26,7 +26,7 @@ static void tell_server(const struct fleet *fleet, const struct member *member, 
         fprintf(file, "masterauth %s\n", fleet->plan.password);
     }
     if (member != fleet->members) {
-        fprintf(file, "replicaof 127.0.0.1 %d\n", fleet->members[0].port);
+        fprintf(file, "replicaof %s %d\n", member_address(fleet->members), fleet->members[0].port);
     }
 }
 
@@ -34,8 +34,8 @@ static void tell_server(const struct fleet *fleet, const struct member *member, 
 static void tell_sentinel(const struct fleet *fleet, const struct member *member, FILE *file)
 {
     const struct fleet_plan *plan = &fleet->plan;
-    fprintf(file, "sentinel myid %040d\nsentinel monitor " FLEET_NAME " 127.0.0.1 %d 2\n",
-            member->port, fleet->members[0].port);
+    fprintf(file, "sentinel myid %040d\nsentinel monitor " FLEET_NAME " %s %d 2\n", member->port,
+            member_address(fleet->members), fleet->members[0].port);
     fprintf(file,
             "sentinel down-after-milliseconds " FLEET_NAME " %d\n"
             "sentinel failover-timeout " FLEET_NAME " 3000\n"
@@ -50,10 +50,11 @@ static void tell_sentinel(const struct fleet *fleet, const struct member *member
     for (int i = 1; i < FLEET_MEMBERS; i++) {
         const struct member *other = &fleet->members[i];
         if (!is_sentinel(fleet, other)) {
-            fprintf(file, "sentinel known-replica " FLEET_NAME " 127.0.0.1 %d\n", other->port);
+            fprintf(file, "sentinel known-replica " FLEET_NAME " %s %d\n", member_address(other),
+                    other->port);
         } else if (other != member) {
-            fprintf(file, "sentinel known-sentinel " FLEET_NAME " 127.0.0.1 %d %040d\n",
-                    other->port, other->port);
+            fprintf(file, "sentinel known-sentinel " FLEET_NAME " %s %d %040d\n",
+                    member_address(other), other->port, other->port);
         }
     }
 }
@@ -115,7 +116,8 @@ int fleet_master(struct fleet *fleet)
     }
     for (int i = 0; i < FLEET_SERVERS; i++) {
         char address[64];
-        snprintf(address, sizeof address, "127.0.0.1 %d", fleet->members[i].port);
+        snprintf(address, sizeof address, "%s %d", member_address(&fleet->members[i]),
+                 fleet->members[i].port);
         if (strcmp(first, address) == 0) {
             return i;
         }
@@ -133,8 +135,8 @@ static bool is_obeyed(struct fleet *fleet, int master)
         if (i == master) {
             snprintf(expected, sizeof expected, "master ");
         } else {
-            snprintf(expected, sizeof expected, "slave 127.0.0.1 %d connected ",
-                     fleet->members[master].port);
+            snprintf(expected, sizeof expected, "slave %s %d connected ",
+                     member_address(&fleet->members[master]), fleet->members[master].port);
         }
         if ((i == master || (server->pid > 0 && !server->frozen)) &&
             (!member_ask(fleet, server, role, sizeof role, "ROLE") ||
@@ -186,8 +188,8 @@ bool fleet_demote(struct fleet *fleet, int former, int master)
     const struct member *server = &fleet->members[former];
     char text[MEMBER_WHY_MAX];
     return fleet_master(fleet) == master &&
-           member_ask(fleet, server, text, sizeof text, "REPLICAOF 127.0.0.1 %d",
-                      fleet->members[master].port) &&
+           member_ask(fleet, server, text, sizeof text, "REPLICAOF %s %d",
+                      member_address(&fleet->members[master]), fleet->members[master].port) &&
            member_ask(fleet, server, text, sizeof text, "CONFIG REWRITE") &&
            member_ask(fleet, server, text, sizeof text, "CLIENT KILL TYPE normal") &&
            member_ask(fleet, server, text, sizeof text, "CLIENT KILL TYPE pubsub");
@@ -198,10 +200,11 @@ static void write_url(struct fleet *fleet)
     const char *password = fleet->plan.password;
     const struct member *sentinels = fleet->members + FLEET_SERVERS;
     snprintf(fleet->url, sizeof fleet->url,
-             "redis%s+sentinel://%s%.128s%s127.0.0.1:%d,127.0.0.1:%d,127.0.0.1:%d/" FLEET_NAME,
+             "redis%s+sentinel://%s%.128s%s%s:%d,%s:%d,%s:%d/" FLEET_NAME,
              fleet->plan.tls ? "s" : "", password != NULL ? ":" : "",
-             password != NULL ? password : "", password != NULL ? "@" : "", sentinels[0].port,
-             sentinels[1].port, sentinels[2].port);
+             password != NULL ? password : "", password != NULL ? "@" : "",
+             member_address(&sentinels[0]), sentinels[0].port, member_address(&sentinels[1]),
+             sentinels[1].port, member_address(&sentinels[2]), sentinels[2].port);
 }
 
 /* Can a sentinel order a failover by now? Only once each replica told it how it is. */
@@ -231,6 +234,9 @@ static bool start_all(struct fleet *fleet)
                  site_secure(&fleet->site, fleet->plan.rsa, fleet->authority, fleet->why));
     for (int i = 0; i < FLEET_MEMBERS && good; i++) {
         fleet->members[i].under = i < FLEET_SERVERS ? fleet->plan.under : NULL;
+        fleet->members[i].host = fleet->plan.hosts != NULL ? &fleet->plan.hosts[i] : NULL;
+    }
+    for (int i = 0; i < FLEET_MEMBERS && good; i++) {
         good = tell(fleet, &fleet->members[i]) && member_begin(fleet, &fleet->members[i]);
     }
     return good;

@@ -9,6 +9,10 @@
 
 #include "tests/harness/servers/members.h"
 
+#ifdef __cplusplus
+extern "C" {
+#endif
+
 enum {
     FLEET_SERVERS = 3,          /* the first of them begins as the master */
     FLEET_SENTINELS = 3,
@@ -26,6 +30,7 @@ struct fleet_plan {
     const char *sentinel_password;  /* of the sentinels                                           */
     int down_after_ms;              /* so long silent is dead, for a sentinel; 0 = 2000           */
     const char *const *under;       /* for the servers, as for redis_start                        */
+    const struct member_host *hosts;   /* one for each member; NULL = all are on loopback         */
 };
 
 struct fleet {
@@ -70,5 +75,9 @@ redisContext *member_connect(const struct fleet *fleet, const struct member *mem
 /* member_command on a connection of its own. */
 bool member_ask(const struct fleet *fleet, const struct member *member, char *text, size_t size,
                 const char *command, ...);
+
+#ifdef __cplusplus
+}
+#endif
 
 #endif /* FLEET_H */

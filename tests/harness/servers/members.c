@@ -1,9 +1,10 @@
 /* What groups of real servers share: see members.h. */
-#define _GNU_SOURCE     /* pipe2 */
+#define _GNU_SOURCE     /* pipe2, setns */
 #include "tests/harness/servers/members.h"
 
 #include "tests/harness/servers/servers.h"
 
+#include <sched.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -176,6 +177,11 @@ bool site_runs(struct member *members, int count, char *why)
 
 /* ----------------------------------------------------------------------------------- one member */
 
+const char *member_address(const struct member *member)
+{
+    return member->host != NULL ? member->host->address : "127.0.0.1";
+}
+
 FILE *member_file_open(const struct member *member, const char *name, char *why)
 {
     char path[2 * MEMBER_PATH_MAX];
@@ -200,8 +206,11 @@ FILE *member_configure(const struct site *site, const struct member *member, con
         return NULL;
     }
     /* A client of "localhost" may try ::1 first, and must not reach another program there. */
-    fprintf(file, "bind 127.0.0.1 -::1\nunixsocket %s\ndir %s\n", member->socket,
+    fprintf(file, "bind %s -::1\nunixsocket %s\ndir %s\n", member_address(member), member->socket,
             member->directory);
+    if (member->host != NULL) {
+        fprintf(file, "protected-mode no\n");
+    }
     if (site->tls) {
         fprintf(file,
                 "port 0\ntls-port %d\ntls-cert-file %s/crt\ntls-key-file %s/key\n"
@@ -217,12 +226,32 @@ FILE *member_configure(const struct site *site, const struct member *member, con
     return file;
 }
 
+/* A child stays in the network in which it was started. Returns its pid, or 0. */
+static pid_t start_on_host(const struct member *member, const char *const *arguments)
+{
+    pid_t pid = 0;
+    int home = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC);
+    if (home < 0) {
+        return 0;
+    }
+
+    if (setns(member->host->network, CLONE_NEWNET) == 0) {
+        pid = redis_start(member->directory, member->under, arguments);
+        if (setns(home, CLONE_NEWNET) != 0) {
+            process_kill(&pid);
+        }
+    }
+    close(home);
+    return pid;
+}
+
 bool member_start(struct member *member, const char *option, char *why)
 {
     char path[MEMBER_PATH_MAX + 8];
     const char *arguments[] = {path, option, NULL};
     snprintf(path, sizeof path, "%s/conf", member->directory);
-    member->pid = redis_start(member->directory, member->under, arguments);
+    member->pid = member->host != NULL ? start_on_host(member, arguments)
+                                       : redis_start(member->directory, member->under, arguments);
     return member->pid > 0 || site_fail(why, "no process for a server: %s", strerror(errno));
 }
 

@@ -24,11 +24,18 @@ enum {
 
 #define MEMBER_USER "locker"    /* has the same password as the default user */
 
+/* A host other than the caller's: a network namespace, which only root can enter. */
+struct member_host {
+    int network;                        /* the descriptor of the namespace                        */
+    const char *address;                /* IPv4                                                   */
+};
+
 struct member {
     pid_t pid;                          /* 0 = does not run                                       */
-    int port;                           /* of 127.0.0.1; TLS only, if the site has certificates   */
+    int port;                           /* TLS only, if the site has certificates                 */
     bool frozen;                        /* by member_freeze                                       */
     const char *const *under;           /* as for redis_start                                     */
+    const struct member_host *host;     /* NULL = the caller's, at 127.0.0.1                      */
     char directory[MEMBER_PATH_MAX];    /* holds its log                                          */
     char socket[MEMBER_PATH_MAX];       /* never TLS                                              */
 };
@@ -63,6 +70,8 @@ bool site_runs(struct member *members, int count, char *why);
 /* For polling: monotonic milliseconds, and a short pause. */
 int64_t site_now(void);
 void site_rest(void);
+
+const char *member_address(const struct member *member);
 
 /* Creates a file in the member's directory, and closes it. */
 FILE *member_file_open(const struct member *member, const char *name, char *why);

@@ -25,6 +25,7 @@ struct nodes_plan {
     int node_timeout_ms;    /* the silence after which a cluster fails over; 0 = 60000            */
     const char *settings;   /* further lines for the configuration file of each node              */
     const char *const *const *under;   /* for each node, as for redis_start; NULL = for none      */
+    const struct member_host *hosts;   /* one for each node; NULL = all are on loopback           */
 };
 
 struct nodes {
