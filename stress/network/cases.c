@@ -173,7 +173,77 @@ static void name_twice(const struct scene *scene)
     stage_wait(10000);
 }
 
+/* ------------------------------------------------------------------- a replica takes over */
+
+/* `how` is an enum layout, plus CONTROL for ?replicas=0. */
+enum { CONTROL = 0x100 };
+
+static bool is_control(const struct scene *scene)
+{
+    return (scene->how & CONTROL) != 0;
+}
+
+static void open_group(const struct scene *scene)
+{
+    stage_open_group((enum layout)(scene->how & ~CONTROL), is_control(scene));
+}
+
+/* Host A stays with the master. It has a holder that renews, and a waiter that connects only after
+ * the cut. Both go on trying while the rival holds the lock, also after the network has healed. */
+static void partition(const struct scene *scene)
+{
+    const struct role near = {.host = HOST_A, .stay_ms = FOR_GOOD, .renews = true};
+    const struct role rival = {.host = HOST_B, .stay_ms = FOR_GOOD, .renews = true};
+    open_group(scene);
+    stage_enter(near);
+    stage_require_grant(1 << HOST_A, 0);
+    stage_await_replicas();
+
+    stage_separate(SERVER_HOST, FAR_HOST);
+    stage_separate(SERVER_HOST, HOST_B);
+    stage_separate(HOST_A, FAR_HOST);
+    stage_wait(1000);
+    stage_enter(near);
+
+    stage_fail_over();
+    stage_enter(rival);
+    stage_require_grant(1 << HOST_B, 0);
+    stage_wait(4000);
+    stage_mend();
+    stage_wait(5000);
+}
+
+/* The master's last writes reach no replica. The holder does not renew, so nothing shows it the
+ * loss. A grant after the failover then has a second holder, unless the first grant was refused. */
+static void lose_grant(const struct scene *scene)
+{
+    open_group(scene);
+    stage_await_replicas();
+
+    stage_separate(SERVER_HOST, FAR_HOST);
+    stage_enter((struct role){.host = HOST_A, .stay_ms = FOR_GOOD});
+    if (is_control(scene)) {
+        stage_require_grant(ALL_HOSTS, 0);
+    } else {
+        stage_await_grant(ALL_HOSTS, 0, 5000);
+    }
+    stage_crash_master();
+
+    uint64_t before = stage_acquired(ALL_HOSTS);
+    stage_fail_over();
+    stage_enter((struct role){.host = HOST_B, .stay_ms = FOR_GOOD});
+    stage_require_grant(ALL_HOSTS, before);
+    stage_wait(2000);
+}
+
 /* ------------------------------------------------------------------- the list */
+
+#define WITH_CONTROL(name, means, seconds, expiry_ms, play, layout) \
+    {name, means, seconds, expiry_ms, play, layout}, \
+    { \
+        name "-0", "its control: ?replicas=0 must give two holders", seconds, expiry_ms, play, \
+            (layout) | CONTROL \
+    }
 
 const struct scene scenes[] = {
     {"cut", "the holder's host is cut off for 12 s", 22, 3000, cut_holder, BOTH_WAYS},
@@ -204,6 +274,17 @@ const struct scene scenes[] = {
     {"refused-4", "the server's name has two addresses, and the IPv4 one refuses", 10, 3000,
      name_twice, REFUSES_4},
     {"refused-6", "the same for the IPv6 address", 10, 3000, name_twice, REFUSES_6},
+    WITH_CONTROL("split", "a partition separates a master from its replicas and most sentinels", 20,
+                 6000, partition, SENTINELS),
+    WITH_CONTROL("split-replica", "the same, but one replica stays with the master", 20, 6000,
+                 partition, REPLICA_STAYS),
+    WITH_CONTROL("split-single", "the same as split, but each URL lists one sentinel", 20, 6000,
+                 partition, ONE_SENTINEL),
+    WITH_CONTROL("split-cluster", "a partition separates a master from the rest of its cluster", 20,
+                 6000, partition, CLUSTER),
+    WITH_CONTROL("lost", "under Sentinel, a master crashes before it has replicated a grant", 15,
+                 120000, lose_grant, SENTINELS),
+    WITH_CONTROL("lost-cluster", "the same in a cluster", 15, 120000, lose_grant, CLUSTER),
 };
 
 const int scene_count = sizeof scenes / sizeof scenes[0];

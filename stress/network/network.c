@@ -36,6 +36,8 @@ static const char usage[] =
     "\n"
     "The hosts are temporary network namespaces; the machine's own network is not\n"
     "changed. Needs root, /dev/net/tun and redis-server, which it starts on one host.\n"
+    "The cases split* and lost* start Sentinel or a cluster on two hosts. Each has a\n"
+    "control, NAME-0, which must show two holders with ?replicas=0.\n"
     "\n"
     "  --cases LIST      comma-separated cases, or \"all\" (default: all)\n"
     "  --list            list the cases\n"
@@ -53,7 +55,7 @@ static const char usage[] =
 static void list_cases(FILE *out)
 {
     for (int i = 0; i < scene_count; i++) {
-        fprintf(out, "  %-13s %s; %d s\n", scenes[i].name, scenes[i].means, scenes[i].seconds);
+        fprintf(out, "  %-16s %s; %d s\n", scenes[i].name, scenes[i].means, scenes[i].seconds);
     }
 }
 
@@ -258,6 +260,22 @@ static double seconds_of(const struct idle *idle)
     return seconds(idle->to - idle->from);
 }
 
+/* A control has two holders on purpose, which breaks most other rules too. */
+static bool is_violation(const struct outcome *outcome, int kind)
+{
+    bool is_expected = outcome->is_control && kind != FINDING_CRASHED && kind != FINDING_STUCK;
+    return finding_bad(kind) && !is_expected;
+}
+
+static uint64_t violations_of(const struct outcome *outcome)
+{
+    uint64_t count = outcome->idleness.too_long;
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        count += is_violation(outcome, kind) ? outcome->verdict.found[kind] : 0;
+    }
+    return count;
+}
+
 /* What was wrong, below the line of the case. */
 static void print_faults(const struct outcome *outcome)
 {
@@ -267,7 +285,7 @@ static void print_faults(const struct outcome *outcome)
         printf("    could not be played: %s\n", outcome->why);
     }
     for (int kind = 0; kind < FINDING_COUNT; kind++) {
-        if (finding_bad(kind) && verdict->found[kind] > 0) {
+        if (is_violation(outcome, kind) && verdict->found[kind] > 0) {
             printf("    BAD: %" PRIu64 "  %s\n", verdict->found[kind], finding_means(kind));
         }
     }
@@ -282,10 +300,15 @@ static void print_case(int i)
 {
     const struct outcome *outcome = &run.outcomes[i];
     const struct idle *longest = &outcome->idleness.longest;
-    printf("%-13s%9" PRIu64 "%7.2f s%7.1f s%9.2f s%7.2f s%7.2f s%8" PRIu64 "\n", scenes[i].name,
+    printf("%-16s%9" PRIu64 "%7.2f s%7.1f s%9.2f s%7.2f s%7.2f s%8" PRIu64 "\n", scenes[i].name,
            outcome->verdict.acquisitions, seconds_of(longest), seconds(longest->allowed),
            seconds(outcome->longest_overrun), seconds(outcome->longest_release),
            seconds(outcome->longest_close), outcome->connections);
+    if (outcome->is_control && outcome->verdict.found[FINDING_OVERLAP] > 0) {
+        const struct finding *first = outcome->verdict.examples[FINDING_OVERLAP];
+        printf("    as expected with ?replicas=0: two holders for %.1f s\n",
+               seconds(first->to - first->from));
+    }
     print_faults(outcome);
 }
 
@@ -294,14 +317,14 @@ static int say_verdict(void)
     uint64_t acquisitions = 0;
     uint64_t violations = 0;
     bool played = true;
-    printf("                         longest idle      longest call              connec-\n"
-           "case          acquired  time  allowed  overrun  release    close    tions\n");
+    printf("                            longest idle      longest call              connec-\n"
+           "case             acquired  time  allowed  overrun  release    close    tions\n");
     for (int i = 0; i < scene_count; i++) {
         const struct outcome *outcome = &run.outcomes[i];
         if (run.chosen[i] && atomic_load(&outcome->over)) {
             print_case(i);
             acquisitions += outcome->verdict.acquisitions;
-            violations += verdict_violations(&outcome->verdict) + outcome->idleness.too_long;
+            violations += violations_of(outcome);
             played = played && outcome->why[0] == '\0';
         }
     }

@@ -22,6 +22,8 @@ enum {
     HOLD_US = 2500,        /* for reading and writing                           */
     ROUGH_MS = 3000,       /* allowed besides where the network stays bad      */
     BACK_MS = 15000,       /* until a server that was started answers, at most  */
+    PATIENCE_MS = 45000,   /* for an event that takes seconds on an idle machine */
+    LOOK_MS = 50,
     QUEUE = 2,             /* connections that may wait, where it is short     */
     FILLERS = 5
 };
@@ -31,6 +33,7 @@ static struct stage {
     struct outcome *outcome;
     struct hosts hosts;
     struct server server;
+    struct group group;
     struct disk_watch disk_watch;
     struct work work;
     struct crew crew;
@@ -60,11 +63,21 @@ static bool goes_on(void)
 
 /* ------------------------------------------------------------------------------- processes */
 
+static const char *usual_url(enum host host)
+{
+    static char url[NODES_URL_MAX];
+    if (stage.group.members == NULL) {
+        return SERVER_URL;
+    }
+    group_url(&stage.group, host, stage.outcome->is_control ? "?replicas=0" : "", url);
+    return url;
+}
+
 /* In the new process. */
 static bool take_role(int self, struct work *work)
 {
     const struct role *role = &stage.roles[self];
-    work->url = role->url != NULL ? role->url : SERVER_URL;
+    work->url = role->url != NULL ? role->url : usual_url(role->host);
     work->stay_ms = role->stay_ms;
     work->wait_ms = role->wait_ms;
     work->renews = role->renews;
@@ -82,13 +95,28 @@ void stage_enter(struct role role)
     }
 }
 
-static void count_acquired(void)
+uint64_t stage_acquired(int hosts)
 {
     uint64_t acquired = 0;
     for (int self = 0; self < stage.entered; self++) {
-        acquired += atomic_load(&stage.work.witness->acquired[self]);
+        if ((hosts & 1 << stage.roles[self].host) != 0) {
+            acquired += atomic_load(&stage.work.witness->acquired[self]);
+        }
     }
-    atomic_store(&stage.outcome->acquired, acquired);
+    return acquired;
+}
+
+static void count_acquired(void)
+{
+    atomic_store(&stage.outcome->acquired, stage_acquired(ALL_HOSTS));
+}
+
+static void watch_disk(void)
+{
+    const char *trouble = disk_watch_trouble(&stage.disk_watch, stage.server.socket, now_us());
+    if (trouble != NULL) {
+        fail(trouble);
+    }
 }
 
 void stage_wait(int64_t span_ms)
@@ -97,11 +125,25 @@ void stage_wait(int64_t span_ms)
         crew_wait(&stage.crew.interrupted);
         crew_reap(&stage.crew, false);
         count_acquired();
-
-        const char *trouble = disk_watch_trouble(&stage.disk_watch, stage.server.socket, now_us());
-        if (trouble != NULL) {
-            fail(trouble);
+        if (stage.group.members == NULL) {
+            watch_disk();
         }
+    }
+}
+
+bool stage_await_grant(int hosts, uint64_t before, int64_t limit_ms)
+{
+    int64_t end = now_us() + limit_ms * 1000;
+    while (goes_on() && stage_acquired(hosts) <= before && now_us() < end) {
+        stage_wait(LOOK_MS);
+    }
+    return stage_acquired(hosts) > before;
+}
+
+void stage_require_grant(int hosts, uint64_t before)
+{
+    if (!stage_await_grant(hosts, before, PATIENCE_MS) && goes_on()) {
+        fail("no client acquired the lock from a working master");
     }
 }
 
@@ -252,6 +294,53 @@ void stage_name(const char *lines)
     named = true;
 }
 
+/* ------------------------------------------------------------------------ servers with replicas */
+
+void stage_open_group(enum layout layout, bool is_control)
+{
+    stage.outcome->is_control = is_control;
+    server_close(&stage.server);
+    stage.work.prefix = GROUP_TAG "network";
+    if (!group_open(&stage.group, &stage.hosts, layout)) {
+        fail(stage.group.why);
+    }
+}
+
+void stage_separate(enum host one, enum host other)
+{
+    atomic_fetch_or(&stage.hosts.orders->cables[one].cut_from, 1 << other);
+    stage_cut_off(SERVER_HOST);
+}
+
+void stage_crash_master(void)
+{
+    stage_unplug_server();
+    group_crash_master(&stage.group);
+}
+
+static void require(bool (*is_true)(struct group *group), const char *otherwise)
+{
+    int64_t end = now_us() + PATIENCE_MS * INT64_C(1000);
+    while (goes_on() && !is_true(&stage.group)) {
+        stage_wait(LOOK_MS);
+        if (now_us() > end) {
+            fail(otherwise);
+        }
+    }
+}
+
+void stage_await_replicas(void)
+{
+    require(group_is_replicated, "the replicas do not follow their master");
+}
+
+void stage_fail_over(void)
+{
+    require(group_hurry, "the far servers accept no shorter timeout");
+    require(group_has_failed_over, "no replica was promoted");
+    require(group_calm, "the far servers accept no longer timeout");
+}
+
 /* ------------------------------------------------------------------------------- the outcome */
 
 /* The longest from a note of this kind to the next of that, less what the call was told to wait.
@@ -356,5 +445,11 @@ void stage_play(const struct scene *scene, const char *pictures, struct outcome 
         count_acquired();
         sum_up(pictures, ended);
     }
+
+    bool lacks_overlap = outcome->is_control && outcome->verdict.found[FINDING_OVERLAP] == 0;
+    if (lacks_overlap && goes_on()) {
+        fail("the control had no second holder, so its case proves nothing");
+    }
+    group_close(&stage.group);
     server_close(&stage.server);
 }

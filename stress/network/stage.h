@@ -4,6 +4,7 @@
 #define NETWORK_STAGE_H
 
 #include "stress/shared/judge/judge.h"
+#include "stress/network/group.h"
 #include "stress/network/switch.h"
 
 /* Where the server is for clients. NAMED_URL is found by what stage_name() says. */
@@ -11,6 +12,7 @@
 #define NAMED_URL "redis://lockserver"
 
 enum { FOR_GOOD = 1000000000 };   /* milliseconds */
+enum { ALL_HOSTS = (1 << HOSTS) - 1 };
 
 struct scene {
     const char *name;
@@ -30,6 +32,7 @@ struct outcome {
     _Atomic int over;
     _Atomic uint64_t acquired;    /* until now                     */
     char why[512];                /* it could not run, for this; "" = it did */
+    bool is_control;              /* it must show two holders      */
     struct verdict verdict;
     struct idleness idleness;
     uint64_t connections;
@@ -46,7 +49,7 @@ void stage_play(const struct scene *scene, const char *pictures, struct outcome 
 
 struct role {
     enum host host;
-    const char *url;      /* NULL: SERVER_URL                      */
+    const char *url;      /* NULL: SERVER_URL, or that of the group */
     int64_t stay_ms;      /* with the lock; 0 = a few milliseconds */
     int64_t wait_ms;      /* for it; 0 = as long as it takes       */
     bool renews;
@@ -87,5 +90,32 @@ void stage_fill_queue(void);
 
 /* The addresses of "lockserver", a line of /etc/hosts each. */
 void stage_name(const char *lines);
+
+/* ------------------------------------------------------------------------ servers with replicas */
+
+/* Replaces the one server with a group. The clients of a control have ?replicas=0, and the case must
+ * show two holders. That proves that its fault can cause them. */
+void stage_open_group(enum layout layout, bool is_control);
+
+/* No packet passes between these two hosts until stage_mend(). */
+void stage_separate(enum host one, enum host other);
+
+/* Kills all servers and sentinels on the master's host. */
+void stage_crash_master(void);
+
+/* Lets the far host replace the master, and waits until it has. */
+void stage_fail_over(void);
+
+/* The number of acquisitions by the processes on these hosts; bit h stands for host h. */
+uint64_t stage_acquired(int hosts);
+
+/* Waits until that number is above `before`. False: not within the limit. */
+bool stage_await_grant(int hosts, uint64_t before, int64_t limit_ms);
+
+/* The same, and the case cannot go on without that grant. */
+void stage_require_grant(int hosts, uint64_t before);
+
+/* Waits until every replica of the master has received the master's writes. */
+void stage_await_replicas(void);
 
 #endif /* NETWORK_STAGE_H */

@@ -185,12 +185,18 @@ static bool forgotten(int host, const uint8_t *tcp, bool sent, int64_t now)
     return false;
 }
 
+static bool is_cut(int host, int other)
+{
+    return (atomic_load(&lan.orders->cables[host].cut_from) & 1 << other) != 0;
+}
+
 static bool vanishes(const struct frame *frame, const uint8_t *tcp, int64_t now)
 {
     const struct cable *from = &lan.orders->cables[frame->from];
     const struct cable *to = &lan.orders->cables[frame->to];
     int largest = atomic_load(&from->largest);
-    if (happens(&from->lose_sent) || happens(&to->lose_received) ||
+    if (is_cut(frame->from, frame->to) || is_cut(frame->to, frame->from) ||
+        happens(&from->lose_sent) || happens(&to->lose_received) ||
         (largest > 0 && frame->length > ETHERNET + (size_t)largest)) {
         return true;
     }

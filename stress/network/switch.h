@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-/* The last three are clients. */
+/* The last three are clients. With replicas, HOST_C has servers instead: see group.h. */
 enum host { SERVER_HOST, HOST_A, HOST_B, HOST_C, HOSTS };
 
 enum { REFUSE_NOTHING, REFUSE_BY_RESET, REFUSE_AS_UNREACHABLE };
@@ -19,6 +19,7 @@ struct cable {
     _Atomic int largest;         /* of the packets that it sends, larger ones vanish; 0 = none  */
     _Atomic int refuse;          /* how the server's host refuses what it sends over TCP (IPv4) */
     _Atomic int forget_ms;       /* a connection that was silent for so long is dead; 0 = never */
+    _Atomic int cut_from;        /* bit h: nothing passes between the host and host h           */
 };
 
 /* Shared with the switch; may be changed at any time. */
