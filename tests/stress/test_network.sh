@@ -4,7 +4,7 @@
 #
 #     sh tests/stress/test_network.sh build/network
 #
-# Less than a minute. Needs timeout, unshare, setpriv and a C compiler; as root /dev/net/tun and
+# About a minute and a half. Needs timeout, unshare, setpriv and a C compiler; as root /dev/net/tun and
 # redis-server, too.
 set -u
 
@@ -97,6 +97,15 @@ in_the_middle() { grep -qs . "$home"/*/appendonlydir/*.incr.aof "$home"/*/append
 ends_early "$network" --cases cut,line
 check "ended early: the machine's interfaces and hosts are as before" untouched
 
+# ---------------------------------------------------------------------------- a replica takes over
+
+# The cases mostly wait, so all run at once.
+failovers=$("$network" --list | awk '$1 ~ /^(split|lost)/ { print $1 }' | paste -sd,)
+run 300 "$network" --jobs 12 --cases "$failovers"
+check 'failovers: no second holder without an option' is "$status" 0
+check 'failovers: each control has two holders' is "$(grep -c 'replicas=0: two holders' "$out")" 6
+leaves_nothing failovers
+
 # --------------------------------------------------------------------------- a lock that is none
 
 # Only link.c has the code of the header.
@@ -108,6 +117,7 @@ builds() {
     ! cmp -s dlock.h "$work/broken/dlock.h" &&
         ${CC:-cc} -std=gnu11 "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} -o "$work/network" \
             stress/shared/*/*.c stress/network/*.c tests/harness/proxy/relay.c \
+            tests/harness/servers/*.c \
             ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -lpthread >"$out" 2>&1
 }
 check 'whoever asks is granted: builds' builds

@@ -1,5 +1,5 @@
 #!/bin/sh
-# The table "A partition" of docs/set-ups.md. A master, a sentinel and two holders are on the near
+# The table "A partition" of docs/set-ups.md. A master, a sentinel and the holders are on the near
 # side; the replica, two sentinels and the rivals are on the far side. Each side is a network
 # namespace that only this script uses.
 #
@@ -16,8 +16,9 @@ PATH=$PATH:/usr/sbin
 near_address=192.0.2.1
 far_address=192.0.2.2
 sentinels=$near_address:7003,$far_address:7004,$far_address:7005
-plain="redis+sentinel://$sentinels/main?command_timeout_ms=5000"
-confirmed="$plain&replicas=1&replicas_timeout_ms=3000"
+default="redis+sentinel://$sentinels/main?command_timeout_ms=5000"
+plain="$default&replicas=0"
+confirmed="$default&replicas=1&replicas_timeout_ms=3000"
 
 # ------------------------------------------------------------------------------------ the network
 
@@ -128,23 +129,27 @@ require 'the sentinels watch a master and its replica' start_servers
 
 compete "$near" "$plain" plain
 plain_holder=$!
+compete "$near" "$default" default
 compete "$near" "$confirmed" confirmed
-require 'both locks reach the replica' \
-    until_true 60 eval 'has_reached_the_replica plain && has_reached_the_replica confirmed'
+for key in plain default confirmed; do
+    require "the lock '$key' reaches the replica" until_true 60 has_reached_the_replica $key
+done
 
 require 'the network is cut' cut_network
 require 'the far side promotes the replica' fail_over
 
-# Neither rival waits for a replica, so only the holder's own setting can prevent an overlap.
+# No rival waits for a replica, so only the holder's own setting can prevent an overlap.
 compete "$far" "$plain" plain
+compete "$far" "$plain" default
 compete "$far" "$plain" confirmed
-check 'with default settings, two jobs run at once' jobs_were plain 'alone overlap'
+check 'with replicas=0, two jobs run at once' jobs_were plain 'alone overlap'
 check 'the first holder goes on renewing' until_true 10 is_renewed plain "$plain_holder"
+check 'with no option, the first job ends before the second begins' jobs_were default 'alone alone'
 check 'with replicas=1, the first job ends before the second begins' \
     jobs_were confirmed 'alone alone'
 
 on "$far" "$dlock" -u "$confirmed" -n other true >"$out" 2>&1
 check 'with replicas=1, the far side grants no lock either' is $? 69
 
-rm "$work/plain" "$work/confirmed"
+rm "$work/plain" "$work/default" "$work/confirmed"
 summarize
