@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
@@ -18,11 +19,13 @@ import org.redisson.config.Config;
 public class Worker {
     private static final long LEASE_SECONDS = 30;
     private static final long WARM_UP_SECONDS = 30;
+    private static final int THREADS = 64;
+    private static final ExecutorService POOL = Executors.newCachedThreadPool();
 
     public static void main(String[] args) throws IOException, InterruptedException {
         System.setProperty("slf4j.internal.verbosity", "ERROR");
         try {
-            serve(connect(args[0]));
+            serve(args[0].contains("://") ? connectWithDefaults(args[0]) : connect(args[0]));
         } catch (ExecutionException | RuntimeException error) {
             System.out.println("failed " + error.toString().replace('\n', ' '));
         }
@@ -37,6 +40,19 @@ public class Worker {
         return Redisson.create(config);
     }
 
+    /** The URL is dlock's: redis+sentinel://HOSTS/NAME or redis+cluster://HOSTS. */
+    private static RedissonClient connectWithDefaults(String url) {
+        String[] parts = url.split("/+");
+        String[] addresses = ("redis://" + parts[1].replace(",", ",redis://")).split(",");
+        Config config = new Config();
+        if (url.startsWith("redis+sentinel:")) {
+            config.useSentinelServers().setMasterName(parts[2]).addSentinelAddress(addresses);
+        } else {
+            config.useClusterServers().addNodeAddress(addresses);
+        }
+        return Redisson.create(config);
+    }
+
     private static void serve(RedissonClient client)
             throws ExecutionException, IOException, InterruptedException {
         String version = String.format("%s, Java %s %s, warmed up with %d acquisitions",
@@ -47,11 +63,34 @@ public class Worker {
         BufferedReader orders = new BufferedReader(new InputStreamReader(System.in));
         for (String line; (line = orders.readLine()) != null; ) {
             String[] words = line.split(" ");
-            String name = words[0];
-            RLock lock = name.endsWith("-fair") ? client.getFairLock(name) : client.getLock(name);
-            String turns = takeTurns(lock, Long.parseLong(words[1]), Long.parseLong(words[2]));
+            String turns =
+                    runOrder(client, words[0], Long.parseLong(words[1]), Long.parseLong(words[2]));
             System.out.println(turns + "done " + version);
         }
+    }
+
+    private static String runOrder(RedissonClient client, String name, long holdMs, long until)
+            throws ExecutionException, InterruptedException {
+        if (!name.endsWith("-threads")) {
+            RLock lock = name.endsWith("-fair") ? client.getFairLock(name) : client.getLock(name);
+            return takeTurns(lock, holdMs, until);
+        }
+
+        List<Callable<String>> threads = new ArrayList<>();
+        for (int i = 0; i < THREADS; i++) {
+            RLock lock = client.getLock(name + i);
+            threads.add(() -> takeTurns(lock, holdMs, until));
+        }
+        return runAll(threads);
+    }
+
+    private static String runAll(List<Callable<String>> threads)
+            throws ExecutionException, InterruptedException {
+        StringBuilder turns = new StringBuilder();
+        for (Future<String> thread : POOL.invokeAll(threads)) {
+            turns.append(thread.get());
+        }
+        return turns.toString();
     }
 
     /** Two threads compete for each kind of lock, so that the JIT also compiles the waits. */
@@ -64,12 +103,7 @@ public class Worker {
             threads.add(() -> takeTurns(client.getLock(key), 0, until));
             threads.add(() -> takeTurns(client.getFairLock(key + "-fair"), 0, until));
         }
-
-        long acquisitions = 0;
-        for (Future<String> turns : Executors.newCachedThreadPool().invokeAll(threads)) {
-            acquisitions += turns.get().lines().count();
-        }
-        return acquisitions;
+        return runAll(threads).lines().count();
     }
 
     /** On Linux, nanoTime() is CLOCK_MONOTONIC. */

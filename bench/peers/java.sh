@@ -1,7 +1,7 @@
 #!/bin/sh
 # Runs Worker.java, with the JVM_FLAGS of bench/bench.mk.
 #
-#     java.sh PORT
+#     java.sh PORT|URL
 
 classes=build/bench/redisson
 if [ ! -f $classes/Worker.class ]; then

@@ -23,6 +23,25 @@ extern "C" {
 
 namespace peers {
 
+enum { DELAY_FOR_1_MS_US = 850 };   /* loopback and the proxy's own work add the rest */
+
+/* The round trips of PINGs, in ms. The pauses keep the PINGs from loading the server. */
+inline std::vector<double> ping_until(redisContext *probe, int64_t at)
+{
+    std::vector<double> trips;
+    while (bench::interrupted == 0 && bench::now_ns() < at) {
+        int64_t sent = bench::now_ns();
+        void *reply = redisCommand(probe, "PING");
+        if (reply == nullptr) {
+            break;
+        }
+        trips.push_back(static_cast<double>(bench::now_ns() - sent) / 1e6);
+        freeReplyObject(reply);
+        bench::pause_ms(1);
+    }
+    return trips;
+}
+
 class proxy {
 public:
     /* Starts a process that ends with this object. False: errno says why. */

@@ -40,15 +40,15 @@ template <typename taker> std::string take_turns(taker *with, long hold_ms, long
     return turns;
 }
 
-/* A taker has acquire() and release(), which throw if they fail. */
-template <typename taker> int serve(taker *with, const std::string &version)
+/* run(library, hold_ms, until) returns the turns of one order, or throws. */
+template <typename runner> int serve_orders(runner run, const std::string &version)
 {
     char library[64];
     long hold_ms = 0;
     long long until = 0;
     while (scanf("%63s %ld %lld", library, &hold_ms, &until) == 3) {
         try {
-            std::string turns = take_turns(with, hold_ms, until);
+            std::string turns = run(library, hold_ms, until);
             printf("%sdone %s\n", turns.c_str(), version.c_str());
         } catch (const std::exception &error) {
             printf("failed %s\n", error.what());
@@ -56,6 +56,15 @@ template <typename taker> int serve(taker *with, const std::string &version)
         fflush(stdout);
     }
     return 0;
+}
+
+/* A taker has acquire() and release(), which throw if they fail. */
+template <typename taker> int serve(taker *with, const std::string &version)
+{
+    auto run = [with](const char *, long hold_ms, long long until) {
+        return take_turns(with, hold_ms, until);
+    };
+    return serve_orders(run, version);
 }
 
 }  // namespace peers
