@@ -93,8 +93,8 @@ void stage_name(const char *lines);
 
 /* ------------------------------------------------------------------------ servers with replicas */
 
-/* Replaces the one server with a group. The clients of a control have ?replicas=0, and the case must
- * show two holders. That proves that its fault can cause them. */
+/* Replaces the one server with a group. The clients of a control have ?replicas=0, and the case
+ * must show two holders. That proves that its fault can cause them. */
 void stage_open_group(enum layout layout, bool is_control);
 
 /* No packet passes between these two hosts until stage_mend(). */

@@ -4,8 +4,8 @@
 #
 #     sh tests/stress/test_network.sh build/network
 #
-# About a minute and a half. Needs timeout, unshare, setpriv and a C compiler; as root /dev/net/tun and
-# redis-server, too.
+# About a minute and a half. Needs timeout, unshare, setpriv and a C compiler; as root
+# /dev/net/tun and redis-server, too.
 set -u
 
 network=${1:?usage: sh tests/stress/test_network.sh PATH-OF-NETWORK}
