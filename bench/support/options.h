@@ -21,6 +21,9 @@ struct settings {
     bool check = false;
     bool has_chart = false; /* set by a program that accepts --svg */
     std::string svg;
+    bool has_loads = false; /* set by a program that accepts --only and --redisson */
+    std::string only;
+    bool redisson = false;
 };
 
 /* False: the usage was wrong, or asked for; *status is the exit status. */
@@ -32,6 +35,8 @@ inline bool read_settings(int argc, char **argv, const char *usage, settings *wa
                                      {"seconds", required_argument, nullptr, 's'},
                                      {"url", required_argument, nullptr, 'u'},
                                      {"svg", required_argument, nullptr, 'g'},
+                                     {"only", required_argument, nullptr, 'o'},
+                                     {"redisson", no_argument, nullptr, 'r'},
                                      {nullptr, 0, nullptr, 0}};
     bool good = true;
     for (int letter; good && (letter = getopt_long(argc, argv, "+:", options, nullptr)) != -1;) {
@@ -51,6 +56,10 @@ inline bool read_settings(int argc, char **argv, const char *usage, settings *wa
             wanted->url = optarg;
         } else if (letter == 'g' && wanted->has_chart) {
             wanted->svg = optarg;
+        } else if (letter == 'o' && wanted->has_loads) {
+            wanted->only = optarg;
+        } else if (letter == 'r' && wanted->has_loads) {
+            wanted->redisson = true;
         } else {
             good = false;
         }
