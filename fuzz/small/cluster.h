@@ -38,10 +38,13 @@ static inline void cluster_map_check(dlocki_node *node)
     const int last = first + dice(5);
 
     struct draft draft = {0};
-    draft_add(&draft, "*1\r\n*4\r\n:%d\r\n:%d\r\n*4\r\n", first, last);
+    const int replicas = 1 + dice(3);
+    draft_add(&draft, "*1\r\n*%d\r\n:%d\r\n:%d\r\n*4\r\n", 3 + replicas, first, last);
     plain_bulk(&draft, host);
     draft_add(&draft, ":%d\r\n+0123456789abcdef0123\r\n*2\r\n+hostname\r\n+other\r\n", port);
-    draft_add(&draft, "*2\r\n$-1\r\n:2\r\n");   /* a replica on the node's own host */
+    for (int i = 0; i < replicas; i++) {
+        draft_add(&draft, "*2\r\n$-1\r\n:%d\r\n", 2 + i);   /* on the node's own host */
+    }
     plain_receive(&node->link.reply, &draft, &node->greeting, true);
     dlocki_map_read(node);
 
@@ -53,7 +56,8 @@ static inline void cluster_map_check(dlocki_node *node)
     }
 
     const dlocki_member *added = &cluster->members[1];
-    DRAFT_CHECK(&draft, cluster->count == (master.port != 0 ? 3 : 2));
+    DRAFT_CHECK(&draft, cluster->count == 1 + replicas + (master.port != 0));
+    DRAFT_CHECK(&draft, added->replicas == (master.port != 0 && last < 16384 ? replicas : 0));
     DRAFT_CHECK(&draft, strcmp(added->id, master.port != 0 ? "0123456789abcdef" : "") == 0);
     DRAFT_CHECK(&draft, added->announcer == &cluster->members[0].place);
 }

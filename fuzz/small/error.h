@@ -23,7 +23,8 @@ static inline void error_of_server(struct draft *draft)
 {
     const dlocki_error_class *row = &DICE_AMONG(dlocki_error_classes);
     const bool is_about_time = dice_one_in(4);
-    const bool is_word = !plain_begins(row->begins, "ERR ");
+    const bool may_omit_err = plain_begins(row->begins, "ERR ");
+    const bool is_word = strchr(row->begins, ' ') == NULL;
     const bool is_longer_word = is_word && dice_one_in(4);
 
     draft_add(draft, "%s", is_about_time ? DICE_WORD("NOTIME ", "NOTIME -") : "");
@@ -31,7 +32,7 @@ static inline void error_of_server(struct draft *draft)
               DICE_WORD("", "", "@user_script: 1: -", "@user_script:9: ",
                         "ERR Error running script (call to f_1): @user_script:1: "
                         "@user_script: 1: -"));
-    draft_add(draft, "%s", row->begins + (!is_word && dice_one_in(2) ? strlen("ERR ") : 0));
+    draft_add(draft, "%s", row->begins + (may_omit_err && dice_one_in(2) ? strlen("ERR ") : 0));
     draft_add(draft, "%s", is_longer_word ? "X" : DICE_WORD("", " 'get'", " at @user_script:1"));
 
     if (is_about_time && (is_longer_word || row->kind != DLOCKI_VERDICT_LATER)) {

@@ -47,18 +47,26 @@ static inline void plain_bulk(struct draft *draft, const char *text)
 }
 
 /* Passes a reply through the library's reader. A reply with a `copy` may have any length. */
-static inline void plain_receive(dlocki_reply *reply, const struct draft *draft, dlocki_text *copy,
-                                 bool is_map)
+static inline bool plain_is_received(dlocki_reply *reply, struct fuzz_input text, dlocki_text *copy,
+                                     bool is_map)
 {
     redisReader *reader = dlocki_reader_open(reply);
-    FUZZ_CHECK(reader != NULL && dlocki_reader_feed(reader, draft->text, draft->length));
+    FUZZ_CHECK(reader != NULL && dlocki_reader_feed(reader, (const char *)text.at, text.left));
     reply->copy = copy;
     reply->is_long = copy != NULL;
     reply->is_map = is_map;
 
     void *parsed = NULL;
-    DRAFT_CHECK(draft, redisReaderGetReply(reader, &parsed) == REDIS_OK && parsed != NULL);
+    const bool is_whole = redisReaderGetReply(reader, &parsed) == REDIS_OK && parsed != NULL;
     dlocki_reader_close(reader);
+    return is_whole;
+}
+
+static inline void plain_receive(dlocki_reply *reply, const struct draft *draft, dlocki_text *copy,
+                                 bool is_map)
+{
+    const struct fuzz_input text = {(const uint8_t *)draft->text, draft->length};
+    DRAFT_CHECK(draft, plain_is_received(reply, text, copy, is_map));
 }
 
 /* Opens a factory that can reach no server, for a parser that stores its results there. */

@@ -1,0 +1,166 @@
+/* Any text as the reply to INFO replication, CLUSTER NODES, TIME and SENTINEL SENTINELS. The models
+ * read the text again. fuzz/small/roll.h and electors.h write valid replies. */
+#ifndef FUZZ_SMALL_CENSUS_H
+#define FUZZ_SMALL_CENSUS_H
+
+#include "fuzz/small/info.h"
+
+enum { CENSUS_LAG_S = 2, CENSUS_YOUNG_BYTES = 65536 };
+
+/* Counts a replica that is online. `written` is the master's offset. */
+static inline void census_add(dlocki_census *want, int64_t offset, int64_t lag_s, int64_t written)
+{
+    const int64_t silent_ms = 1000 * (lag_s - CENSUS_LAG_S);
+    const bool is_loading = offset == 0 && written >= CENSUS_YOUNG_BYTES;
+    if (silent_ms > 0) {
+        want->silent++;
+        want->silent_ms = silent_ms < want->silent_ms ? silent_ms : want->silent_ms;
+    } else if (!is_loading) {
+        want->responsive++;
+        want->unproven += offset == 0 && written > 0;
+        want->slowest = offset < want->slowest ? offset : want->slowest;
+    }
+}
+
+static inline dlocki_census census_of(int listed)
+{
+    return (dlocki_census){
+        .is_readable = true, .listed = listed, .silent_ms = INT64_MAX, .slowest = INT64_MAX};
+}
+
+static inline bool census_equals(const dlocki_census *got, const dlocki_census *want)
+{
+    return got->is_readable && got->listed == want->listed && got->silent == want->silent &&
+           got->responsive == want->responsive && got->silent_ms == want->silent_ms &&
+           got->unproven == want->unproven && got->slowest == want->slowest;
+}
+
+/* Names are compared without their case, and without the separators ahead of a letter. */
+static inline bool census_is_name(struct fuzz_input text, const char *letters)
+{
+    while (text.left > 0 && *letters != 0) {
+        const int c = tolower((int)fuzz_byte(&text));
+        if (strchr("_-+", c) == NULL && c != *letters++) {
+            return false;
+        }
+    }
+    return text.left == 0 && *letters == 0;
+}
+
+/* The first value with this name in a replica's line, whose first item is the address. */
+static inline struct fuzz_input census_value(struct fuzz_input line, const char *name)
+{
+    const size_t length = strlen(name);
+    (void)fuzz_until(&line, ',');
+    while (line.left > 0) {
+        const struct fuzz_input item = fuzz_until(&line, ',');
+        if (item.left >= length && memcmp(item.at, name, length) == 0) {
+            return (struct fuzz_input){item.at + length, item.left - length};
+        }
+    }
+    return line;
+}
+
+/* False: the line does not describe a replica. */
+static inline bool census_line_add(dlocki_census *want, struct fuzz_input line, int64_t written)
+{
+    const struct fuzz_input state = census_value(line, "state=");
+    const int64_t offset = expected_number(census_value(line, "offset="), PLAIN_EXACT);
+    const int64_t lag_s = expected_number(census_value(line, "lag="), INT32_MAX);
+    if (!census_is_name(state, "online")) {
+        return state.left > 0;
+    }
+
+    census_add(want, offset, lag_s, written);
+    return offset >= 0 && lag_s >= 0;
+}
+
+static inline void census_info_check(const char *text)
+{
+    const int64_t listed = expected_number(info_field(text, "\nconnected_slaves:"), INT16_MAX);
+    const int64_t written = expected_number(info_field(text, "\nmaster_repl_offset:"), PLAIN_EXACT);
+    dlocki_census want = census_of((int)listed);
+    bool is_readable = listed >= 0;
+    for (int i = 0; i < listed && is_readable; i++) {
+        char name[24];
+        snprintf(name, sizeof name, "\nslave%d:", i);
+        is_readable = census_line_add(&want, info_field(text, name), written);
+    }
+
+    const dlocki_census got = dlocki_census_read(text);
+    FUZZ_CHECK(is_readable ? census_equals(&got, &want) : !got.is_readable);
+}
+
+/* Adds the two times of a line of CLUSTER NODES, if it describes another master with slots. */
+static inline void census_node_add(struct draft *want, struct fuzz_input line)
+{
+    enum { FLAGS = 2, PING = 4, PONG = 5, SLOTS = 8 };
+    struct fuzz_input words[SLOTS];
+    for (int i = 0; i < SLOTS; i++) {
+        words[i] = fuzz_until(&line, ' ');
+    }
+
+    const bool is_own = fuzz_find((const char *)words[FLAGS].at, words[FLAGS].left, "myself");
+    if (line.left > 0 && !is_own) {
+        draft_add(want, "%.*s %.*s\n", (int)words[PING].left, (const char *)words[PING].at,
+                  (int)words[PONG].left, (const char *)words[PONG].at);
+    }
+}
+
+/* The copy has room for exactly these lines, and then for one byte less. */
+static inline void census_nodes_check(const char *text)
+{
+    struct draft want = {0};
+    for (struct fuzz_input rest = plain_input(text); rest.left > 0;) {
+        census_node_add(&want, fuzz_until(&rest, '\n'));
+    }
+
+    for (size_t size = want.length + 1; size >= want.length && size > 0; size--) {
+        dlocki_text copy = {.bytes = fuzz_copy("", 0, size), .size = size};
+        dlocki_masters_sift(&copy, dlocki_part_of(text));
+        FUZZ_CHECK((copy.length == want.length) == (size > want.length));
+        FUZZ_CHECK(strlen(copy.bytes) == copy.length && plain_begins(want.text, copy.bytes));
+        FUZZ_CHECK(copy.length == 0 || copy.bytes[copy.length - 1] == '\n');
+        free(copy.bytes);
+    }
+}
+
+static inline void census_time_check(const char *text)
+{
+    struct fuzz_input rest = plain_input(text);
+    const int64_t seconds = expected_number(fuzz_until(&rest, '\n'), INT64_C(1) << 40);
+    const int64_t micros = expected_number(rest, 999999);
+    const bool is_time = seconds >= 0 && micros >= 0;
+    FUZZ_CHECK(dlocki_time_read(text) == (is_time ? 1000 * seconds + micros / 1000 : 0));
+}
+
+/* Each line is one value of the reply. */
+static inline void census_peers_check(const char *text)
+{
+    struct draft want = {0};
+    struct draft got = {0};
+    dlocki_text copy = {.bytes = got.text, .size = sizeof got.text};
+    bool is_age = false;
+    for (struct fuzz_input rest = plain_input(text); rest.left > 0;) {
+        const struct fuzz_input line = fuzz_until(&rest, '\n');
+        const char *value = (const char *)line.at;
+        dlocki_peers_sift(&copy, (dlocki_part){value, value + line.left});
+
+        if (is_age) {
+            draft_add(&want, "%.*s\n", (int)line.left, value);
+        }
+        is_age = !is_age && census_is_name(line, "lastokpingreply");
+        draft_add(&want, "%s", is_age ? "=" : "");
+    }
+    FUZZ_CHECK(strcmp(got.text, want.text) == 0);
+}
+
+static inline void census_try(const char *text)
+{
+    census_info_check(text);
+    census_nodes_check(text);
+    census_time_check(text);
+    census_peers_check(text);
+}
+
+#endif /* FUZZ_SMALL_CENSUS_H */
