@@ -5,6 +5,7 @@
  *     s scan      c clients  h shard     n run_id    t step_out  x any other script
  *     L CLIENT LIST          N CLIENT NO-TOUCH       M SENTINEL MYID
  *     u PUBSUB NUMSUB        m SENTINEL MASTER       g SENTINEL GET-MASTER-ADDR-BY-NAME
+ *     O CLUSTER NODES        p SENTINEL SENTINELS
  *
  * Any other command has its own first letter, such as H for HELLO and C for CLUSTER SLOTS. */
 #ifndef FUZZ_EXCHANGES_H
@@ -57,6 +58,12 @@ static inline char exchange_letter(const struct fuzz_reply *words)
     if (fuzz_word_is(words, 1, "LIST") || fuzz_word_is(words, 1, "NO-TOUCH") ||
         fuzz_word_is(words, 1, "MYID")) {
         return words->texts[1][0];
+    }
+    if (fuzz_word_is(words, 1, "NODES")) {
+        return 'O';
+    }
+    if (fuzz_word_is(words, 1, "SENTINELS")) {
+        return 'p';
     }
     if (fuzz_word_is(words, 0, "SENTINEL")) {
         return fuzz_word_is(words, 1, "MASTER") ? 'm' : 'g';

@@ -45,7 +45,8 @@ static bool late_is_stamp(const struct late *late, const char *text)
 
 static bool late_grants(const struct late *late)
 {
-    return late->servers.agrees && (late->servers.confirms || late->factory->replicas == 0);
+    const bool needs_replicas = late->factory->replicas > 0 || late->servers.is_cut_off;
+    return late->servers.agrees && (late->servers.confirms || !needs_replicas);
 }
 
 /* --- the calls. Each returns whether it has succeeded. */
@@ -85,7 +86,7 @@ static bool late_query(struct late *late)
     char reply[24];
     const bool answer =
         dlock_server_command(late->factory, "TIME", NULL, reply, sizeof reply, NULL);
-    FUZZ_CHECK(!answer || late_is_stamp(late, reply));
+    FUZZ_CHECK(!answer || strtoll(reply, NULL, 10) == late->servers.stamp / LATE_STAMP_STEP);
     return answer;
 }
 
@@ -111,7 +112,7 @@ static bool late_call(struct late *late)
 {
     static bool (*const calls[])(struct late *) = {late_acquire, late_acquire, late_extend,
                                                    late_inspect, late_query,   late_list};
-    late->servers.stamp += 1000000;
+    late->servers.stamp += LATE_STAMP_STEP;
     late->servers.network.mock.world.spins = 0;
 
     const bool answer = DICE_AMONG(calls)(late);
@@ -127,6 +128,7 @@ static void late_recovery_check(struct late *late)
     servers->network.faults_left = 0;
     servers->agrees = true;
     servers->confirms = true;
+    servers->is_cut_off = false;
 
     for (int i = 0; i < 2; i++) {
         servers->network.mock.world.now += LATE_LONGEST_MS;
@@ -145,12 +147,13 @@ static void late_case(void)
     network->mock.serve = late_serve;
     late.factory = mock_open(&network->mock, &kernel, late_url, &config);
     network->factory = late.factory;
+    late.servers.is_cut_off = strchr(late_url, '+') != NULL && dice_one_in(2);
 
     for (int i = 0; i < LATE_CALLS; i++) {
         network->faults_left = dice(3);
         late.servers.agrees = !dice_one_in(3);
         late.servers.confirms = !dice_one_in(3);
-        late.servers.replicas = dice_one_in(4);
+        late.servers.replicas = dice_one_in(4) || late.servers.is_cut_off;
         (void)late_call(&late);
         network->mock.world.now += DICE_NUMBER(0, 0, 100, 700, 2000, 6000);
     }

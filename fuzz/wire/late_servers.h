@@ -5,7 +5,7 @@
 
 #include "fuzz/wire/late_network.h"
 
-enum { LATE_SENTINEL = 3 };
+enum { LATE_SENTINEL = 3, LATE_STAMP_STEP = 1000000 };
 
 #define LATE_OWNER "dl1-00000000000000010000000000000007"
 
@@ -16,6 +16,7 @@ struct late_servers {
     bool agrees;      /* in this call, the lock is free or the caller's own */
     bool confirms;    /* in this call, enough replicas have the writes      */
     int replicas;     /* that INFO reports                                  */
+    bool is_cut_off;  /* no elector has heard from the master for a long time */
 };
 
 /* Each channel is confirmed separately, and the caller sends the last confirmation. */
@@ -58,21 +59,23 @@ static inline void late_publish(struct late_network *network, struct mock_link *
 
 /* Writes the reply to a command of a call. False: it is no such command. */
 static inline bool late_call_reply(struct late_servers *servers, struct mock_link *link,
-                                   char letter)
+                                   const struct fuzz_reply *words, char letter)
 {
     struct mock *mock = &servers->network.mock;
     const int64_t stamp = servers->stamp;
 
     if (letter == 'a' && !servers->agrees) {
         mock_reply(mock, link, "[:0|:9000|:%" PRId64 "|:5|:%d|:0]", stamp, DLOCKI_LONG_LINE + 1);
-    } else if (letter == 'a' || letter == 'T') {
+    } else if (letter == 'a') {
         mock_reply(mock, link, ":%" PRId64, stamp);
+    } else if (letter == 'T') {
+        mock_reply(mock, link, "[%" PRId64 "|0]", stamp / LATE_STAMP_STEP);
     } else if (strchr("erb", letter) != NULL) {
         mock_reply(mock, link, ":%d", servers->agrees);
     } else if (letter == 't') {
         mock_reply(mock, link, ":%d", dice(2) * DLOCKI_LUA_TICKET_REMOVED);
     } else if (letter == 'W') {
-        mock_reply(mock, link, ":%d", (int)servers->network.factory->replicas - !servers->confirms);
+        mock_reply(mock, link, ":%ld", strtol(words->texts[1], NULL, 10) - !servers->confirms);
     } else if (letter == 'i') {
         mock_reply(mock, link, "[:9000|:%" PRId64 "|:0|" LATE_OWNER "|]", stamp);
     } else if (letter == 's') {
@@ -80,6 +83,29 @@ static inline bool late_call_reply(struct late_servers *servers, struct mock_lin
     } else if (letter == 'c') {
         mock_reply(mock, link, "[9002 %" PRId64 " 0 1 %" PRId64 " 1 " LATE_OWNER " ]", stamp,
                    stamp);
+    } else {
+        return false;
+    }
+    return true;
+}
+
+/* Writes what the electors say. False: the command is no question for them. */
+static inline bool late_electors_reply(struct late_servers *servers, struct mock_link *link,
+                                       char letter)
+{
+    struct mock *mock = &servers->network.mock;
+    const int ping_ms = servers->is_cut_off;   /* 0 = no pong is owed; 1 = since 1970 */
+
+    if (letter == 'm') {
+        mock_reply(mock, link,
+                   "[name|main|ip|s0|port|6379|runid|0000000000000000|flags|master|config-epoch|1|"
+                   "last-ok-ping-reply|%d|num-other-sentinels|2|quorum|2]",
+                   servers->is_cut_off ? 86400000 : 0);
+    } else if (letter == 'p') {
+        mock_reply(mock, link, "[[last-ok-ping-reply|0]|[last-ok-ping-reply|0]]");
+    } else if (letter == 'O') {
+        mock_reply(mock, link, "b s1 master - %d 0 1 connected 1^c s2 master - %d 0 1 connected 2^",
+                   ping_ms, ping_ms);
     } else {
         return false;
     }
@@ -95,7 +121,6 @@ static inline void late_other_reply(struct late_servers *servers, struct mock_li
         ['P'] = "+PONG",
         ['g'] = "[s0|6379]",
         ['h'] = "[shard]",
-        ['m'] = "[name|main|ip|s0|port|6379|runid|0000000000000000|flags|master|config-epoch|1]",
         ['u'] = "[__sentinel__:hello|:2]",
     };
     struct mock *mock = &servers->network.mock;
@@ -114,8 +139,10 @@ static inline void late_other_reply(struct late_servers *servers, struct mock_li
     } else if (letter == 'I') {
         mock_reply(mock, link,
                    "run_id:%d%039d~uptime_in_seconds:9000~role:master~connected_slaves:%d~"
-                   "repl_backlog_active:%d~",
-                   link->address, 0, servers->replicas, servers->replicas);
+                   "%srepl_backlog_active:%d~",
+                   link->address, 0, servers->replicas,
+                   servers->replicas > 0 ? "slave0:ip=s2,state=online,offset=1,lag=0~" : "",
+                   servers->replicas);
     } else {
         const char *value = fixed[(unsigned char)letter];
         mock_reply(mock, link, "%s", value != NULL ? value : "+OK");
@@ -142,7 +169,8 @@ static void late_serve(struct mock *mock, struct mock_link *link, const struct f
         return;
     }
 
-    if (!late_call_reply(servers, link, letter)) {
+    if (!late_call_reply(servers, link, words, letter) &&
+        !late_electors_reply(servers, link, letter)) {
         late_other_reply(servers, link, words, letter);
     }
     late_send(network, link, (struct pairing){1, pairing_is_login(words)});
