@@ -46,7 +46,6 @@ enum {
 #include "tests/model/comparison/cluster.h"
 #include "tests/model/comparison/sentinel.h"
 #include "tests/model/comparison/alone.h"
-#include "tests/model/comparison/electors.h"
 
 static int begin(void **state)
 {

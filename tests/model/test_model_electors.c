@@ -1,14 +1,37 @@
 /* The replies that tell of replicas and electors. They hold times and offsets, so they cannot equal
  * those of a real server; the expected texts have the form of Redis 7.0. */
+#include "tests/harness/model/model.h"
+#include "tests/harness/test.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { WORDS_MAX = 3 };
+
+static struct model_lua *lua;
+
+static void execute(struct model *model, const char *words, struct model_reply *out)
+{
+    const char *argv[WORDS_MAX];
+    size_t lengths[WORDS_MAX];
+    int argc = 0;
+    for (const char *at = words; *at != 0 && argc < WORDS_MAX; argc++) {
+        argv[argc] = at;
+        lengths[argc] = strcspn(at, " ");
+        at += lengths[argc];
+        at += strspn(at, " ");
+    }
+
+    struct model_client client = {0};
+    model_execute(model, &client, argc, argv, lengths, 0, out);
+}
 
 static void must_contain(struct model *model, const char *words, const char *expected)
 {
-    struct line line = {0};
-    struct model_client client = {0};
     struct model_reply out = {0};
     char text[2048];
-    line_words(&line, words);
-    model_execute(model, &client, line.argc, line.argv, line.lengths, 0, &out);
+    execute(model, words, &out);
     (void)snprintf(text, sizeof text, "%.*s", (int)out.length, out.bytes);
     free(out.bytes);
     if (strstr(text, expected) == NULL) {
@@ -20,7 +43,7 @@ TEST(info_lists_each_replica)
 {
     const struct model_replica replicas[] = {{"a", 1, NULL, 70, 0}, {"b", 2, "wait_bgsave", 0, 3}};
     const struct model_replication replication = {replicas, 2, 99};
-    struct model *model = model_open(both.lua, NULL, NULL);
+    struct model *model = model_open(lua, NULL, NULL);
     model_switches(model)->replication = &replication;
     must_contain(model, "INFO replication",
                  "$196\r\n# Replication\r\nrole:master\r\nconnected_slaves:2\r\n"
@@ -39,7 +62,7 @@ TEST(a_sentinel_tells_what_it_has_heard)
     const struct model_master master = {"led", "m", 6379, 0};
     const struct model_peer peer = {"p", 26379, "id", 4321};
     const struct model_watch watch = {1234, 3, 2, &peer, 1};
-    struct model *model = model_open(both.lua, NULL, NULL);
+    struct model *model = model_open(lua, NULL, NULL);
     model_switches(model)->master = &master;
     must_contain(model, "SENTINEL SENTINELS led", "-ERR unknown subcommand");
     model_switches(model)->watch = &watch;
@@ -55,7 +78,7 @@ TEST(a_sentinel_tells_what_it_has_heard)
 
 TEST(a_node_tells_what_it_has_heard)
 {
-    struct model *model = model_open(both.lua, NULL, NULL);
+    struct model *model = model_open(lua, NULL, NULL);
     const struct model_node nodes[] = {
         {model, "a", 1, "A", NULL}, {NULL, "b", 2, "B", NULL}, {NULL, "c", 3, "C", &nodes[0]}};
     const struct model_link links[] = {
@@ -77,4 +100,12 @@ TEST(a_node_tells_what_it_has_heard)
     model_switches(model)->no_time = true;
     must_contain(model, "TIME", "-NOPERM");
     model_close(model);
+}
+
+int main(void)
+{
+    lua = model_lua_open();
+    int status = run_suite();
+    model_lua_close(lua);
+    return status;
 }
