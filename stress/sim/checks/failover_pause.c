@@ -4,6 +4,7 @@
 #include "stress/sim/faults/quorum_restart.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/faults/slew.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -76,8 +77,8 @@ bool is_hindered(const struct world *world, const struct hand *hand, int64_t sin
 void judge_paused_loss(struct world *world, const struct hand *hand, const char *why)
 {
     bool obeys_break = hand->ousted && strstr(why, "released by force") != NULL;
-    if (hand->client->paused_until > 0 && must_survive(hand) && !obeys_break &&
-        (!hand->struck || is_promised(hand)) &&
+    if (hand->client->paused_until > 0 && must_survive(hand) && outlasts_confirmation(hand) &&
+        !obeys_break && (!hand->struck || is_promised(hand)) &&
         !is_troubled(world, hand, world->now - hand->options.expiry_ms * MS)) {
         find(world, "client %d.%d lost its renewed lock during maintenance", hand->client->number,
              hand->number);

@@ -25,6 +25,7 @@
 #include "stress/sim/checks/releases.h"
 #include "stress/sim/faults/passwords.h"
 #include "stress/sim/faults/slew.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -192,8 +193,8 @@ static bool can_be_dated(const struct hand *hand)
     int64_t doubt_us = span_us / (hand->options.auto_renew ? 10 : 100) + slew_us(world, span_us);
     bool brief = world->now - hand->began_at > slewed_least(world, STOOD_MS * MS * 49 / 50) &&
                  hand->options.expiry_ms > 2 * BRIEF_MS;
-    return !brief && world->factory_count == world->server_count && hand->client->replicas == 0 &&
-           hand->options.label == NULL &&
+    return !brief && world->factory_count == world->server_count &&
+           !awaits_replicas(hand->client) && hand->options.label == NULL &&
            most(hand->client->knowledge.moved_at, hand->client->awaits_until) < hand->refused_at &&
            doubt_us < hand->options.expiry_ms * MS * 3 / 10;
 }
@@ -342,7 +343,7 @@ static void judge_single_grant(struct world *world, struct hand *hand)
     int64_t since = most(granted_at(hand, place), held_up_until(hand->client));
     int64_t knows_us = KNOWS_AFTER_US + far_trips_us(world, 4);
     if (granted_at(hand, place) >= world->strict_at && !hand->client->hurries &&
-        world->now - since > (hand->client->replicas > 0 ? 3 * knows_us : knows_us)) {
+        world->now - since > (awaits_replicas(hand->client) ? 3 * knows_us : knows_us)) {
         find(world, "client %d.%d knew only after %lld ms that lock%d was its own",
              hand->client->number, hand->number,
              (long long)((world->now - granted_at(hand, place)) / MS), hand->key);
@@ -460,6 +461,9 @@ void judge_told(struct hand *hand, enum doing was, bool answer)
     }
     if (was == ASKING && hand->asks != ASKS_ADOPTION) {
         judge_duration(world, hand, answer);
+    }
+    if (was == ASKING && hand->asks == ASKS_ONE) {
+        judge_confirmed_acquire(world, hand, answer);
     }
     if (was == ASKING && world->hot.stands) {
         judge_hot_acquire(world, hand, answer);

@@ -9,6 +9,7 @@
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/faults/slew.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/world/world.h"
 #include "stress/sim/faults/quorum_restart.h"
 
@@ -48,6 +49,7 @@ void judge_belief(struct world *world, struct hand *hand)
     if (lock_valid_until(hand) <= world->now) {
         return;
     }
+    confirmation_note_belief(hand);
     if (world->quorum.need > 0) {
         judge_majority(world, hand, lock_safe_until(hand));
     } else if (is_confirmed(world, hand,
@@ -63,6 +65,7 @@ void judge_belief(struct world *world, struct hand *hand)
         find(world, "client %d.%d believes in lock%d, which a planned failover has lost",
              hand->client->number, hand->number, hand->key);
     } else {
+        judge_unconfirmed(world, hand);
         judge_missing_lease(world, hand, lock_safe_until(hand));
         *(hand->forgotten ? &world->counts->forgotten : &world->counts->excused) += !hand->excused;
         hand->excused = true;

@@ -19,6 +19,7 @@
 #include "stress/sim/checks/releases.h"
 #include "stress/sim/faults/cut_releases.h"
 #include "stress/sim/clients/default_leases.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/world/world.h"
 
 #include <setjmp.h>
@@ -72,7 +73,7 @@ static dlock_options draw_options(struct hand *hand)
     struct world *world = client->world;
     dlock_options options = {.expiry_ms = draw_expiry_ms(client)};
     bool counts = one_in(world, 4);
-    if (client->replicas > 0) {   /* a shorter one would be over before they know of it */
+    if (awaits_replicas(client)) {   /* a shorter one would be over before they know of it */
         options.expiry_ms = most(options.expiry_ms, QUICK_MS);
     }
     if (one_in(world, 8)) {   /* one attempt, which is a plain SET without a fence */
@@ -311,6 +312,8 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->struck = false;
     hand->hit_until = 0;
     hand->unavoidable_until = 0;
+    hand->unconfirmed_until = 0;
+    hand->counted_until = 0;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
     memset(hand->learned_at, 0, sizeof hand->learned_at);
     memset(hand->issued_clock, 0, sizeof hand->issued_clock);
@@ -347,6 +350,9 @@ static void hand_draw(struct hand *hand)
 
     hand->options = draw_options(hand);
     hand->options.auto_renew = hand->options.auto_renew || world->slew.ppm != 0;
+    if (world->one_fault.stands && one_in(world, 2)) {   /* more locks meet the fault */
+        hand->options.auto_renew = true;
+    }
     default_lease_draw(hand);
     short_lease_draw(hand);
     if (world->permits != 0) {
@@ -720,15 +726,14 @@ void client_begin(struct world *world, int number)
     client->blocks = world->hot.stands ? number == 0 : one_in(world, 3);
     client->hand_count = draw_hand_count(client);
     client->waits_until = world->now;
-    client->no_epoch = world->fleet.stands && one_in(world, world->maintenance.is_alone ? 16 : 3);
+    bool needs_rights = world->maintenance.is_alone || world->one_fault.stands;
+    client->no_epoch = world->fleet.stands && one_in(world, needs_rights ? 16 : 3);
     /* A quorum needs INFO, and so does a client that compares the run id with the sentinels'. */
     client->no_info = (world->names.move || world->service.stands) && world->quorum.need == 0 &&
                       (world->fleet.stands ? client->no_epoch : one_in(world, 3));
     client->knowledge = (struct knowledge){.busy_at = world->now};
-    client->no_warnings =
-        world->fleet.stands && one_in(world, world->maintenance.is_alone ? 16 : 6);
-    client->replicas =
-        world->fleet.stands && one_in(world, 2) ? (int)between(world, 1, HOSTS - 1) : 0;
+    client->no_warnings = world->fleet.stands && one_in(world, needs_rights ? 16 : 6);
+    confirmation_draw(client);
     for (int i = 0; i < client->hand_count; i++) {
         struct hand *hand = &client->hands[i];
         memset(hand, 0, sizeof *hand);
@@ -744,6 +749,9 @@ void client_begin(struct world *world, int number)
     context->uc_link = NULL;
     makecontext(context, client_enter_stack, 0);
     has_run[number] = false;
+    if (client->replicas > 0 || client->skips_replicas) {
+        tell(world, "client %d has replicas=%d", number, client->replicas);
+    }
     tell(world, "client %d begins, with %d locks at a time, and %s%s%s", number, client->hand_count,
          client->blocks ? "blocks" : "has a loop",
          client->no_epoch ? "; it may not read epochs" : "",

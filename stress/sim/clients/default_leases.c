@@ -14,8 +14,8 @@ static bool fits_life(int scale_ms)
 /* Any other harmful fault could keep the message of a break from the holder. */
 void default_leases_begin(struct world *world, int scale_ms)
 {
-    bool has_own_faults =
-        world->names.move || world->hot.stands || world->service.stands || world->has_passwords;
+    bool has_own_faults = world->names.move || world->hot.stands || world->service.stands ||
+                          world->has_passwords || world->one_fault.stands;
     world->only_breaks = world->is_allowed[FAULT_BREAK] && world->strict_at > 0 &&
                          !has_own_faults && fits_life(scale_ms) && world->seed % 13 == 3;
     if (!world->only_breaks) {

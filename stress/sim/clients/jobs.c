@@ -7,6 +7,7 @@
 #include "stress/sim/clients/jobs.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/faults/slew.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -46,16 +47,23 @@ bool job_is_due(const struct hand *hand)
 
 /* ------------------------------------------------------------------------------------ the rules */
 
+/* Only a partition or a crash makes a cluster lose writes. */
+static int epoch_of(const struct world *world)
+{
+    bool has_split = world->one_fault.stands && world->cluster.masters[0] != 0;
+    return world->fleet.epoch + has_split;
+}
+
 static struct job_call call_begin(const struct hand *hand)
 {
     const struct world *world = hand->client->world;
-    bool has_old_master =
-        (world->fleet.stands && world->fleet.old >= 0) || service_has_old_master(world);
+    bool has_old_master = (world->fleet.stands && world->fleet.old >= 0) ||
+                          world->cluster.is_split || service_has_old_master(world);
     struct job_call call = {.began_at = world->now,
                             .losses = world->jobs.losses[hand->server % world->factory_count],
-                            .epoch = world->fleet.epoch,
+                            .epoch = epoch_of(world),
                             .has_old_master = has_old_master,
-                            .is_replicated = hand->client->replicas == HOSTS - 1};
+                            .is_replicated = loses_no_write(hand->client)};
     (void)snprintf(call.owner, sizeof call.owner, "%s", dlock_owner(hand->lock));
     return call;
 }
@@ -63,7 +71,7 @@ static struct job_call call_begin(const struct hand *hand)
 /* Can this call have used a master that was replaced, without all of its replicas? */
 static bool is_astray(const struct world *world, const struct job_call *call)
 {
-    return !call->is_replicated && (call->has_old_master || call->epoch != world->fleet.epoch);
+    return !call->is_replicated && (call->has_old_master || call->epoch != epoch_of(world));
 }
 
 /* Must the call that has just ended have found what the earlier one wrote? */

@@ -18,7 +18,7 @@ enum {
 static bool has_rounds(const struct world *world)
 {
     bool has_faults = world->strict_at > 0;
-    return has_faults && world->seed % 17 >= 10;
+    return has_faults && !world->one_fault.stands && world->seed % 17 >= 10;
 }
 
 static int64_t steady_at(const struct world *world)

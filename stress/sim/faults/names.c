@@ -52,12 +52,16 @@ void names_begin(struct world *world)
     wrong_answers_begin(world);
 }
 
-const char *names_run_id(struct world *world, const struct socket *socket)
+const char *names_pod_id(struct world *world, int number)
 {
-    int number = socket->route.address.pod;
     struct pod *pod = &world->names.pods[number];
     (void)snprintf(pod->run_id, sizeof pod->run_id, "%04d%06d%030d", number, pod->process, 0);
     return pod->run_id;
+}
+
+const char *names_run_id(struct world *world, const struct socket *socket)
+{
+    return names_pod_id(world, socket->route.address.pod);
 }
 
 /* Without its id, no client can tell that several addresses are one sentinel. */

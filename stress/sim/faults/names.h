@@ -148,6 +148,7 @@ void names_resume(struct client *client, struct socket *socket);
 
 /* The id of the process at the other end. */
 const char *names_run_id(struct world *world, const struct socket *socket);
+const char *names_pod_id(struct world *world, int number);
 
 /* Is this a SENTINEL MYID that the client's user may not run? */
 bool names_denies_id(const struct world *world, const struct socket *socket,

@@ -42,8 +42,8 @@ static bool has_part(const struct world *world, int fault)
     if (fault == FAULT_LOOKUP) {
         return true;
     }
-    if (fault == FAULT_PASSWORD || fault == FAULT_SLEW) {
-        return false; /* passwords_begin and slew_begin choose their lives */
+    if (fault == FAULT_PASSWORD || fault == FAULT_SLEW || fault >= FAULT_PARTITION) {
+        return false; /* passwords_begin, slew_begin and one_fault_begin choose their lives */
     }
     if (fault == FAULT_HANG) {
         return world->service.stands;

@@ -14,7 +14,8 @@ enum { WORDS_BEFORE_LOGIN = 10 };   /* Redis hangs up on a longer command */
 /* The seed decides without a random draw, so that all other lives stay as they are. */
 void passwords_begin(struct world *world)
 {
-    bool has_own_faults = world->names.move || world->hot.stands || world->service.stands;
+    bool has_own_faults =
+        world->names.move || world->hot.stands || world->service.stands || world->one_fault.stands;
     world->has_passwords = world->is_allowed[FAULT_PASSWORD] && world->strict_at > 0 &&
                            !has_own_faults && world->seed % 23 == 12;
     if (!world->has_passwords) {

@@ -13,7 +13,7 @@ void slew_begin(struct world *world, int64_t longest_us)
     struct slew *slew = &world->slew;
     *slew = (struct slew){.server = -1, .client = -1};
     if (!world->is_allowed[FAULT_SLEW] || world->hot.stands || world->factory_count > 1 ||
-        world->seed % 7 != 5) {
+        world->one_fault.stands || world->seed % 7 != 5) {
         return;
     }
 

@@ -4,6 +4,7 @@
 #include "stress/sim/clients/adoption.h"
 #include "stress/sim/world/cluster.h"
 #include "stress/sim/world/fleet.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/checks/follower.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
@@ -15,6 +16,7 @@
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/world/replicas.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -255,7 +257,7 @@ static bool misses_a_loss_after_a_repair(struct world *world, bool excuse)
     for (int i = 0; i < HOSTS && excuse; i++) {
         fleet_lag(world, i, world->now + 2 * SECOND);
     }
-    fleet_written(world);
+    replicas_written(world, &world->servers[0]);
     judge_repair_hand(hand);
 
     world->now += SECOND;
@@ -385,6 +387,18 @@ static bool lacks_a_replica(struct world *world, bool excuse)
     return could_renew(world, world->now);
 }
 
+/* The client has no option, so two sentinels can stand in for the replica. */
+static bool lacks_a_replica_and_sentinels(struct world *world, bool excuse)
+{
+    world->clients[0].skips_replicas = false;
+    fleet_lag(world, 1, world->now + SECOND);
+    for (int i = 0; i < (excuse ? 2 : 1); i++) {
+        server_reboot(world, &world->servers[SENTINEL + i], SECOND);
+    }
+    confirmation_watch(world);
+    return !is_troubled(world, &world->clients[0].hands[0], world->now);
+}
+
 static bool is_cut_off_from_a_sentinel(struct world *world, bool excuse)
 {
     plan_a_failover(world);
@@ -401,7 +415,7 @@ static bool has_a_lagging_replica(struct world *world, bool excuse)
     for (int i = 0; i < HOSTS; i++) {
         fleet_lag(world, i, world->now + SECOND);
     }
-    fleet_written(world);
+    replicas_written(world, &world->servers[0]);
     return must_keep_its_lock(world, 0);
 }
 
@@ -571,6 +585,7 @@ static const struct trial fleet_trials[] = {
     {finds_the_leader_late, "its first lookup of the leader outlasts the wait for a vote"},
     {starts_in_a_failover, "it was already running when the leader was down"},
     {lacks_a_replica, "it needs the replica that lags"},
+    {lacks_a_replica_and_sentinels, "it lacks a replica, and most sentinels too"},
     {is_cut_off_from_a_sentinel, "the sentinel that it cannot reach leads the planned failover"},
     {has_a_lagging_replica, "the promoted replica lacks a write from before the warning"},
     {waits_for_the_announcement, "a planned failover is not announced within 2 s"},
@@ -607,6 +622,7 @@ static bool trials_try(struct world *world, enum kind kind, const struct trial *
             life_begin(world, 1, kind);
             world->now = 10 * SECOND;
             world->clients[0].replicas = 0;
+            world->clients[0].skips_replicas = world->fleet.stands || world->cluster.stands;
             world->clients[0].no_epoch = false;
             world->clients[0].no_warnings = false;
             right = trials[i].is_blamed(world, excuse) != excuse && right;

@@ -7,6 +7,9 @@
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/reconnects.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/faults/one_fault.h"
+#include "stress/sim/world/electors.h"
+#include "stress/sim/world/replicas.h"
 #include "stress/sim/world/world.h"
 
 #include <errno.h>
@@ -40,11 +43,12 @@ int cluster_connect(struct client *client, int address, bool counts)
     const struct node *node = &cluster->nodes[host];
     bool gone = node->address != address || world->now < node->dead_until;
     bool leads = !gone && cluster->masters[host % SHARDS] == host;
-    int number = net_connect(client, host % SHARDS, leads && counts);
+    bool is_old = cluster->is_split && host == 0;
+    int number = net_connect(client, is_old ? OLD_MASTER : host % SHARDS, leads && counts);
     if (number >= 0) {
         struct socket *socket = &world->sockets[number];
         socket->host = host;
-        socket->model.machine = leads ? MODEL_SERVER : MODEL_REPLICA;
+        socket->model.machine = leads || is_old ? MODEL_SERVER : MODEL_REPLICA;
         socket->is_retired = gone && node->address == address && world->now < node->restarts_until;
         if (socket->is_retired) {
             pause_until(client, world->now + 3 * SECOND);
@@ -56,35 +60,53 @@ int cluster_connect(struct client *client, int address, bool counts)
             socket->connect_errno = ECONNREFUSED;
             socket->connects_at += node->silent ? 60 * SECOND : 0;
         }
+        partition_apply(world, socket, host);
     }
     return number;
+}
+
+/* An old master has not heard of its successor. */
+static const struct model_node *master_seen(const struct cluster *cluster,
+                                            const struct socket *socket, int shard)
+{
+    bool is_outdated = socket->server == OLD_MASTER && shard == 0;
+    return &cluster->seen[is_outdated ? 0 : cluster->masters[shard]];
+}
+
+static void nodes_show(struct world *world, const struct socket *socket)
+{
+    struct cluster *cluster = &world->cluster;
+    for (int i = 0; i < NODES; i++) {
+        const struct model_node *master = master_seen(cluster, socket, i % SHARDS);
+        bool is_master = master == &cluster->seen[i];
+        bool is_own_shard = i % SHARDS == socket->host % SHARDS;
+        bool acts = is_own_shard ? i == socket->host : is_master && socket->server != OLD_MASTER;
+        struct model *model = world->servers[is_own_shard ? socket->server : i % SHARDS].model;
+        cluster->seen[i] = (struct model_node){acts ? model : NULL, cluster->nodes[i].host, PORT,
+                                               cluster->nodes[i].id, is_master ? NULL : master};
+    }
 }
 
 void cluster_show(struct world *world, const struct socket *socket)
 {
     struct cluster *cluster = &world->cluster;
-    struct model_node *seen = cluster->seen;
-    for (int i = 0; i < NODES; i++) {
-        int master = cluster->masters[i % SHARDS];
-        bool acts = i == (i % SHARDS == socket->server ? socket->host : master);
-        seen[i] = (struct model_node){acts ? world->servers[i % SHARDS].model : NULL,
-                                      cluster->nodes[i].host, PORT, cluster->nodes[i].id,
-                                      i != master ? &seen[master] : NULL};
-    }
+    nodes_show(world, socket);
     for (int i = 0; i < SHARDS; i++) {
         cluster->ranges[i] =
             (struct model_slots){i * MODEL_SLOTS / SHARDS, (i + 1) * MODEL_SLOTS / SHARDS - 1,
-                                 &seen[cluster->masters[i]], NULL};
+                                 master_seen(cluster, socket, i), NULL};
     }
     for (int i = 0; i < LOCKS; i++) {
         const struct slot *slot = &cluster->slots[i];
-        int owner = slot->owners[socket->server];
+        int owner = slot->owners[socket->host % SHARDS];
         cluster->ranges[SHARDS + i] = (struct model_slots){
-            slot->number, slot->number, &seen[cluster->masters[owner]],
-            owner != slot->target ? &seen[cluster->masters[slot->target]] : NULL};
+            slot->number, slot->number, master_seen(cluster, socket, owner),
+            owner != slot->target ? master_seen(cluster, socket, slot->target) : NULL};
     }
-    cluster->view = (struct model_cluster){seen, NODES, cluster->ranges, SHARDS + LOCKS,
-                                           world->now < cluster->down_until};
+
+    bool is_down = world->now < cluster->down_until || electors_are_lost(world, socket->host);
+    cluster->view =
+        (struct model_cluster){cluster->seen, NODES, cluster->ranges, SHARDS + LOCKS, is_down};
     model_switches(world->servers[socket->server].model)->cluster = &cluster->view;
 }
 
@@ -190,6 +212,29 @@ void cluster_swap_roles(struct world *world, int shard)
         dials_forget(&world->clients[i], shard);
     }
     model_forget_scripts(world->servers[shard].model);
+    copy_join(&cluster->copies[shard],
+              most(world->now, cluster->nodes[cluster_partner(master)].dead_until));
+}
+
+void cluster_split(struct world *world)
+{
+    struct cluster *cluster = &world->cluster;
+    cluster->is_split = true;
+    cluster->masters[0] = cluster_partner(0);
+    tell(world, "%s takes over from node0", cluster->nodes[cluster->masters[0]].host);
+    server_part(world, cluster->copies[0].memory);
+    copy_join(&cluster->copies[0], NEVER);
+    for (int i = 0; i < world->client_count; i++) {
+        dials_forget(&world->clients[i], 0);
+    }
+}
+
+void cluster_reunite(struct world *world)
+{
+    tell(world, "node0 is a replica now");
+    world->cluster.is_split = false;
+    server_retire_old(world);
+    copy_join(&world->cluster.copies[0], world->now + pick(world, SECOND));
 }
 
 /* The node comes back as a replica, perhaps at a new address. The first address stays, because it
@@ -246,6 +291,7 @@ bool cluster_restart(struct world *world, int host, int64_t until)
     node->restarts_until = until;
     node->silent = false;
     net_retire(world, host);
+    copy_join(&world->cluster.copies[host % SHARDS], until);
     return true;
 }
 
@@ -269,6 +315,9 @@ void cluster_begin(struct world *world)
 {
     struct cluster *cluster = &world->cluster;
     cluster->takes_over_at = NEVER;
+    for (int i = SHARDS; i < MACHINES; i++) {
+        world->servers[i] = (struct server){.number = i};
+    }
     for (int i = 0; i < NODES; i++) {
         node_name(&cluster->nodes[i], i);
         (void)snprintf(cluster->nodes[i].id, sizeof cluster->nodes[i].id, "%08x%032d",
@@ -277,12 +326,13 @@ void cluster_begin(struct world *world)
     for (int i = 0; i < SHARDS; i++) {
         struct server *server = &world->servers[i];
         cluster->masters[i] = i;
+        cluster->copies[i].due_at = NEVER;
         server->clock_us =
             world->servers[0].clock_us + (world->permits != 0 ? 0 : draw_span(world));
         server->drift_ppm = world->servers[world->permits != 0 ? 0 : i].drift_ppm;
     }
     for (int i = 0; i < LOCKS; i++) {
-        int shard = (int)pick(world, SHARDS);
+        int shard = world->one_fault.stands && i == 0 ? 0 : (int)pick(world, SHARDS);
         cluster->slots[i] = (struct slot){.number = model_slot(lock_name(i), strlen(lock_name(i))),
                                           .owners = {shard, shard, shard},
                                           .target = shard,
@@ -303,6 +353,11 @@ void cluster_heal(struct world *world)
         cluster->nodes[i].dead_until = 0;
         cluster->nodes[i].silent = false;
     }
+    for (int i = 0; i < SHARDS; i++) {
+        if (world->now < cluster->copies[i].joins_at) {
+            copy_join(&cluster->copies[i], world->now);
+        }
+    }
     for (int i = 0; i < LOCKS; i++) {
         while (cluster->slots[i].steps_at < NEVER) {
             slot_step(world, i);
@@ -317,11 +372,20 @@ int64_t cluster_next(const struct world *world)
     for (int i = 0; i < LOCKS; i++) {
         at = least(at, cluster->slots[i].steps_at);
     }
+    for (int i = 0; i < SHARDS; i++) {
+        at = least(at, cluster->copies[i].due_at);
+    }
     return cluster->stands ? at : NEVER;
+}
+
+void cluster_end(struct world *world)
+{
+    model_close(world->cluster.copies[0].memory);
 }
 
 void cluster_run(struct world *world)
 {
+    replicas_run(world);
     if (world->now >= world->cluster.takes_over_at) {
         take_over(world);
     }

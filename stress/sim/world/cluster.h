@@ -5,6 +5,7 @@
 #include "stress/sim/world/types.h"
 
 void cluster_begin(struct world *world);
+void cluster_end(struct world *world);
 int64_t cluster_next(const struct world *world);
 void cluster_run(struct world *world);
 void cluster_strike(struct world *world, int fault);
@@ -15,6 +16,12 @@ int cluster_connect(struct client *client, int address, bool counts);
 int cluster_partner(int node);
 bool cluster_has_replica(const struct world *world, int shard);
 void cluster_swap_roles(struct world *world, int shard);
+
+/* The replica of shard 0 takes over with the writes that it has, and node 0 does not know that. */
+void cluster_split(struct world *world);
+
+/* Node 0 learns that it is a replica. */
+void cluster_reunite(struct world *world);
 
 /* Restarts a replica. False: not now. */
 bool cluster_restart(struct world *world, int host, int64_t until);

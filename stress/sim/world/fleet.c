@@ -6,6 +6,8 @@
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/checks/excuses.h"
+#include "stress/sim/faults/one_fault.h"
+#include "stress/sim/world/replicas.h"
 #include "stress/sim/world/world.h"
 
 #include <errno.h>
@@ -19,26 +21,6 @@ enum {
 static const char *const hosts[HOSTS] = {"host0", "host1", "host2"};
 
 /* ------------------------------------------------------------------------------------- replicas */
-
-static void copy_take(struct world *world, struct copy *copy)
-{
-    model_close(copy->memory);
-    copy->memory = memory_of(world, &world->servers[0]);
-    copy->taken_at = world->now;
-    copy->due_at = NEVER;
-    for (int i = 0; i < world->socket_count; i++) {
-        struct socket *socket = &world->sockets[i];
-        socket->looked = socket->waits_until > 0 ? 0 : socket->looked;   /* a WAIT may end */
-    }
-}
-
-/* It gets all that there is first. */
-static void copy_join(struct copy *copy, int64_t at)
-{
-    copy->joins_at = most(at, copy->down_until);
-    copy->due_at = copy->joins_at;
-    copy->lacks_since = 0;
-}
 
 /* From when do that many replicas confirm writes? */
 static int64_t confirms_from(const struct fleet *fleet, int replicas)
@@ -67,41 +49,11 @@ static void hinder_vouched(struct world *world, int64_t until)
     }
 }
 
+/* In every second lag, the replica sends no acknowledgements either. */
 void fleet_lag(struct world *world, int host, int64_t until)
 {
-    struct copy *copy = &world->fleet.copies[host];
-    copy->lags_until = most(copy->lags_until, until);
+    copy_stall(world, &world->fleet.copies[host], until, until % 2 == 0);
     hinder_vouched(world, until);
-    copy->due_at = copy->due_at < NEVER ? most(copy->due_at, until) : NEVER;
-}
-
-void fleet_written(struct world *world)
-{
-    for (int i = 0; i < HOSTS && world->fleet.stands; i++) {
-        struct copy *copy = &world->fleet.copies[i];
-        int64_t latency_us = world->servers[0].latency_us;
-        if (i != world->fleet.master && copy->due_at == NEVER && copy->joins_at < NEVER) {
-            copy->lacks_since = world->now;
-            copy->due_at =
-                most(copy->lags_until, world->now + latency_us + pick(world, latency_us));
-        }
-    }
-}
-
-/* How many have all that this server had written before? */
-static int count_copies(const struct world *world, const struct server *server, int64_t since)
-{
-    const struct fleet *fleet = &world->fleet;
-    int count = 0;
-    if (server->number == OLD_MASTER) {
-        return world->now < fleet->alone_at;
-    }
-    for (int i = 0; i < HOSTS; i++) {
-        const struct copy *copy = &fleet->copies[i];
-        count += i != fleet->master && copy->joins_at <= world->now &&
-                 (copy->due_at == NEVER || copy->taken_at > since);
-    }
-    return count;
 }
 
 bool fleet_is_short(const struct world *world, int replicas)
@@ -114,27 +66,6 @@ bool fleet_is_short(const struct world *world, int replicas)
             i != fleet->master && copy->joins_at <= world->now && copy->lags_until <= world->now;
     }
     return count < replicas;
-}
-
-bool fleet_vouches(struct world *world, struct server *server, struct socket *socket,
-                   const struct request *request)
-{
-    int count;
-    if (socket->model.machine != MODEL_SERVER || world->now < server->replica_until) {
-        socket->waits_until = 0;
-        return true;   /* it is told at once that this is no master */
-    }
-    if (socket->waits_until == 0) {
-        socket->waits_since = world->now;
-        socket->waits_until = world->now + word_number(request, 2) * MS;
-    }
-    count = count_copies(world, server, socket->waits_since);
-    model_switches(server->model)->replicas = count;
-    if (count < word_number(request, 1) && world->now < socket->waits_until) {
-        return false;
-    }
-    socket->waits_until = 0;
-    return true;
 }
 
 /* ------------------------------------------------------------------------------------ sentinels */
@@ -249,6 +180,10 @@ static void sentinel_learn(struct world *world, int number)
 static int find_heir(struct world *world)
 {
     const struct fleet *fleet = &world->fleet;
+    if (world->one_fault.stands) {
+        return world->one_fault.partition.heir;
+    }
+
     bool any = one_in(world, 4);
     int heir = -1;
     for (int i = 0; i < HOSTS; i++) {
@@ -306,6 +241,9 @@ static void change_master(struct world *world)
         fleet->sentinels[outvoted].learns_at = between(world, known_at + SECOND, fleet->old_until);
         fleet->outvotes = false;
     }
+    if (world->one_fault.stands) {
+        partition_note_promotion(world, known_at);
+    }
     promise_hinder(world, known_at + SECOND);
     hinder_vouched(world, fleet->old_until);
 }
@@ -314,15 +252,8 @@ static void change_master(struct world *world)
 static void demote(struct world *world)
 {
     struct fleet *fleet = &world->fleet;
-    struct server *old = &world->servers[OLD_MASTER];
     tell(world, "%s is a replica now", hosts[fleet->old]);
-    for (int i = 0; i < world->socket_count; i++) {
-        struct socket *socket = &world->sockets[i];
-        if (socket->server == OLD_MASTER && socket->served) {
-            net_hang_up(world, socket, one_in(world, 2));
-        }
-    }
-    server_end(old);
+    server_retire_old(world);
     copy_join(&fleet->copies[fleet->old], world->now + pick(world, SECOND));
     promise_hinder(world, world->now);
     promise_end(world);
@@ -475,6 +406,9 @@ int fleet_connect(struct client *client, int host)
             socket->connect_errno = ECONNREFUSED;
         }
     }
+    if (number >= 0) {
+        partition_apply(world, &world->sockets[number], host);
+    }
     return number;
 }
 
@@ -532,11 +466,7 @@ int64_t fleet_next(const struct world *world)
 void fleet_run(struct world *world)
 {
     struct fleet *fleet = &world->fleet;
-    for (int i = 0; i < HOSTS; i++) {
-        if (world->now >= fleet->copies[i].due_at) {
-            copy_take(world, &fleet->copies[i]);
-        }
-    }
+    replicas_run(world);
     for (int i = 0; i < SENTINELS; i++) {
         if (world->now >= fleet->sentinels[i].learns_at) {
             sentinel_learn(world, i);

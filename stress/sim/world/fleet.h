@@ -24,13 +24,6 @@ bool fleet_restart(struct world *world, int host, int64_t until);
 void fleet_replied(struct world *world, struct socket *socket, const struct request *request,
                    const char *reply);
 
-/* The master has something new for its replicas. */
-void fleet_written(struct world *world);
-
-/* Do enough replicas know what this connection wrote, or has it waited for long enough? */
-bool fleet_vouches(struct world *world, struct server *server, struct socket *socket,
-                   const struct request *request);
-
 /* Are fewer than so many replicas there to vouch for a lock now? */
 bool fleet_is_short(const struct world *world, int replicas);
 

@@ -21,8 +21,11 @@ struct model *memory_of(struct world *world, struct server *server);
 void server_remember(struct world *world, struct server *server);
 void server_recall(struct world *world, struct server *server);
 
-/* The same in a fleet, whose old master goes on as a server of its own. */
+/* The same for server 0 of a fleet or a cluster. The old master goes on as server OLD_MASTER, until
+ * it learns that it is a replica. */
 void server_part(struct world *world, struct model *memory);
+void server_retire_old(struct world *world);
+
 void server_flush(struct world *world, struct server *server);
 void server_set_clock(struct world *world, struct server *server, int64_t by_us);
 

@@ -12,6 +12,9 @@
 #include "stress/sim/faults/passwords.h"
 #include "stress/sim/faults/slew.h"
 #include "stress/sim/clients/default_leases.h"
+#include "stress/sim/checks/confirmation.h"
+#include "stress/sim/faults/one_fault.h"
+#include "stress/sim/world/electors.h"
 #include "stress/sim/world/world.h"
 #include "tests/harness/random.h"
 
@@ -89,7 +92,8 @@ void find(struct world *world, const char *format, ...)
 static int draw_scale_ms(struct world *world)
 {
     static const int scales[] = {30, 100, 300, 1000, 3000, 10000, 20000};
-    int first = world->service.stands ? 3 : 0;   /* its long hangs would take too many steps */
+    bool has_long_faults = world->service.stands || world->one_fault.stands;
+    int first = has_long_faults ? 3 : 0;   /* short leases would take too many steps */
     return scales[between(world, first, sizeof scales / sizeof scales[0] - 1)];
 }
 
@@ -97,6 +101,12 @@ static int draw_scale_ms(struct world *world)
 static int32_t draw_drift_ppm(struct world *world)
 {
     return world->pace_us[FAULT_DRIFT] != 0 ? (int32_t)between(world, -4900, 4900) : 0;
+}
+
+static void draw_permits(struct world *world)
+{
+    world->permits = one_in(world, 3) ? DLOCK_SHARED : (int)between(world, 2, 4);
+    world->writers = (int)between(world, 2, 12);
 }
 
 static void draw_setup(struct world *world, enum kind kind)
@@ -120,8 +130,7 @@ static void draw_setup(struct world *world, enum kind kind)
     world->permits = 0;
     bool may_share = kind == KIND_CLUSTER || kind == KIND_SERVICE;
     if (kind == KIND_SHARED || (may_share && one_in(world, 3))) {
-        world->permits = one_in(world, 3) ? DLOCK_SHARED : (int)between(world, 2, 4);
-        world->writers = (int)between(world, 2, 12);
+        draw_permits(world);
     } else if (world->quorum.need > 0 && one_in(world, 3)) {
         world->permits = world->writers = 1; /* only margins, labels and several keys */
     }
@@ -146,6 +155,17 @@ static void draw_hot_setup(struct world *world)
     world->permits = permits[pick(world, sizeof permits / sizeof *permits)];
     world->permits = world->quorum.need > 0 ? 0 : world->permits;
     world->writers = world->permits == DLOCK_SHARED ? 2 : 12;
+}
+
+/* A fleet for odd seeds, and else a cluster. A third of each have shared locks. */
+static void draw_one_fault_setup(struct world *world)
+{
+    draw_setup(world, world->seed % 2 == 1 ? KIND_SENTINELS : KIND_CLUSTER);
+    if (world->cluster.stands) {
+        world->machine_count = OLD_MASTER + 1;
+    } else if (one_in(world, 3)) {
+        draw_permits(world);
+    }
 }
 
 /* Returns the usual lease in ms. */
@@ -183,11 +203,15 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->socket_count = 0;
 
     world->hot = (struct hot){.stands = kind == KIND_HOT};
+    world->one_fault = (struct one_fault){.stands = kind == KIND_ONE_FAULT};
     if (world->hot.stands) {
         draw_hot_setup(world);
+    } else if (world->one_fault.stands) {
+        draw_one_fault_setup(world);
     } else {
         draw_setup(world, kind);
     }
+    electors_begin(world);
     jobs_begin(world);
 
     int scale_ms = world->hot.stands ? hot_begin(world) : draw_times(world);
@@ -195,6 +219,9 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->patience_us = (CLIENTS * FEW_HANDS * HOLDS_MAX + 4) * longest_us + 5000 * SECOND;
 
     nemesis_begin(world);
+    if (world->one_fault.stands) {
+        one_fault_begin(world, scale_ms);
+    }
     passwords_begin(world);
     default_leases_begin(world, scale_ms);
     slew_begin(world, longest_us);
@@ -241,6 +268,7 @@ void life_end(struct world *world)
         server_end(&world->servers[i]);
     }
     fleet_end(world);
+    cluster_end(world);
     world->counts->simulated_us += (uint64_t)world->now;
 }
 
@@ -278,6 +306,7 @@ static struct turn next_turn(struct world *world)
     struct turn turn = {least(nemesis_next(world), least(fleet_next(world), cluster_next(world))),
                         NULL, NULL, NULL};
     turn_offer(&turn, maintenance_next(world), NULL, NULL, NULL);
+    turn_offer(&turn, one_fault_next(world), NULL, NULL, NULL);
     turn_offer(&turn, service_next(world), NULL, NULL, NULL);
     turn_offer(&turn, stalls_next(world), NULL, NULL, NULL);
     int64_t next[MACHINES];
@@ -311,6 +340,8 @@ static void cancel(struct hand *hand)
 static void take_turn(struct world *world, const struct turn *turn)
 {
     world->now = most(world->now, turn->at);
+    electors_listen(world);
+    confirmation_watch(world);
     judge_sleepers(world);
     judge_splits(world);
 
@@ -325,6 +356,8 @@ static void take_turn(struct world *world, const struct turn *turn)
         server_run(world, turn->server);
     } else if (nemesis_next(world) <= world->now) {
         nemesis_strike(world);
+    } else if (one_fault_next(world) <= world->now) {
+        one_fault_run(world);
     } else if (maintenance_next(world) <= world->now) {
         maintenance_run(world);
     } else if (stalls_next(world) <= world->now) {

@@ -1,0 +1,260 @@
+/* With no option, a client of a fleet or a cluster counts a grant or a renewal only if the replicas
+ * confirm it, or the electors vouch for the master.
+ *
+ * In a life with one fault, such a client never relies on a lease that the new master lacks. Only
+ * these leases are excused, each until its own end:
+ *
+ * - that of an acquire with fail_open;
+ * - with Sentinel, one from the first 3 s of a partition that resets connections, on a connection
+ *   that was made after the partition began;
+ * - in a cluster, one from the first half node timeout plus 1.5 s of such a partition;
+ * - with Sentinel, one from between the end of a partition and the announcement of a failover that
+ *   had already begun. This one is a violation with --strict.
+ *
+ * In all lives, a missing replica may delay a write by one WAIT and by the wait for the electors.
+ * That excuses no loss of a renewed lock whose lease outlasts this delay, unless a fault also keeps
+ * the electors from vouching. The numbers are repeated here, so that a change of the library shows.
+ */
+#include "stress/sim/checks/confirmation.h"
+#include "stress/sim/checks/excuses.h"
+#include "stress/sim/checks/judge.h"
+#include "stress/sim/faults/one_fault.h"
+#include "stress/sim/faults/slew.h"
+#include "stress/sim/world/kernel.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/quorum.h"
+#include "stress/sim/world/replicas.h"
+#include "stress/sim/world/world.h"
+
+enum {
+    WAIT_US = 250000,
+    ASKS_US = 250000,   /* between two questions to the electors */
+    PATIENCE_US = 1750000,   /* a write waits this long for the electors */
+    ANNOUNCES_US = 1200000,   /* from a promotion until all sentinels have announced it */
+    SENTINEL_WINDOW_US = 3000000,
+    CLUSTER_WINDOW_US = 1500000   /* and half of the node timeout */
+};
+
+/* -------------------------------------------------------------------------------------- clients */
+
+static int replica_count(const struct world *world)
+{
+    return world->fleet.stands ? REPLICAS : world->cluster.stands ? 1 : 0;
+}
+
+bool has_plain_url(const struct client *client)
+{
+    const struct world *world = client->world;
+    return world->cluster.stands && client->number % (world->one_fault.stands ? 6 : 3) == 0;
+}
+
+void confirmation_draw(struct client *client)
+{
+    struct world *world = client->world;
+    const int count = replica_count(world);
+    const bool has_option = count > 0 && one_in(world, world->one_fault.stands ? 5 : 2);
+    const bool is_strict = has_option && !one_in(world, world->fleet.stands ? 3 : 2);
+    client->replicas = is_strict ? (int)between(world, 1, count) : 0;
+    client->skips_replicas = has_option && !is_strict;
+}
+
+static bool has_default(const struct client *client)
+{
+    return replica_count(client->world) > 0 && client->replicas == 0 && !client->skips_replicas &&
+           !has_plain_url(client) && !client->no_info;
+}
+
+bool awaits_replicas(const struct client *client)
+{
+    return client->replicas > 0 || has_default(client);
+}
+
+bool awaits_all_replicas(const struct client *client)
+{
+    return client->replicas > 0 && client->replicas == replica_count(client->world);
+}
+
+/* A sentinel that denies SENTINEL MASTER counts as vouching. */
+static bool is_guarded(const struct client *client)
+{
+    return client->world->one_fault.stands && has_default(client) && !client->no_epoch;
+}
+
+static bool has_windows(const struct world *world)
+{
+    const struct partition *partition = &world->one_fault.partition;
+    const bool heals_in_failover = partition->length_us < partition->promotes_us + ANNOUNCES_US;
+    return world->one_fault.fault == FAULT_RESET_PARTITION ||
+           (world->fleet.stands && heals_in_failover);
+}
+
+bool loses_no_write(const struct client *client)
+{
+    return awaits_all_replicas(client) || (is_guarded(client) && !has_windows(client->world));
+}
+
+/* --------------------------------------------------------------------------------------- delays */
+
+/* Only a replica that is connected and stalled makes a client of a cluster wait for new pongs. */
+static int64_t delay_us(const struct world *world)
+{
+    const int fault = world->one_fault.stands ? world->one_fault.fault : FAULT_COUNT;
+    const bool stalls = fault == FAULT_REPLICA_STALL || fault == FAULT_REPLICA_LAG;
+    const int64_t ping_us = world->fleet.stands || stalls ? world->electors.period_us : 0;
+    return slewed_most(world, WAIT_US + ping_us + ASKS_US) + 4 * longest_trip_us(world) + SLACK_US;
+}
+
+/* A renewal begins when a quarter of the lease has passed. */
+bool outlasts_confirmation(const struct hand *hand)
+{
+    const struct world *world = hand->client->world;
+    return !has_default(hand->client) || hand->options.expiry_ms * MS / 2 > delay_us(world);
+}
+
+static bool is_connected_to(const struct client *client, int server)
+{
+    const struct world *world = client->world;
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        if (socket->open && socket->client == client->number && socket->server == server &&
+            !net_is_sound(socket)) {
+            return false;
+        }
+    }
+
+    int64_t cut_off_until = most(client->hindered_until[server], client->silenced_until[server]);
+    return cut_off_until == 0 || cut_off_until + RECONNECTS_US < world->now;
+}
+
+/* A fault that hits a node of a cluster hinders all clients anyway. */
+static bool can_get_word(const struct client *client)
+{
+    const struct fleet *fleet = &client->world->fleet;
+    int vouching = 0;
+    for (int i = 0; i < SENTINELS && fleet->stands; i++) {
+        vouching += is_connected_to(client, SENTINEL + i);
+    }
+    return !fleet->stands || 2 * vouching > SENTINELS;
+}
+
+static bool lacks_replica(struct world *world)
+{
+    bool lacks = false;
+    for (int i = 0; i < world->server_count; i++) {
+        lacks = lacks || replicas_are_short(world, i);
+    }
+    return lacks;
+}
+
+void confirmation_watch(struct world *world)
+{
+    if (replica_count(world) == 0 || !lacks_replica(world)) {
+        return;
+    }
+
+    const int64_t until = world->now + delay_us(world);
+    for (int i = 0; i < world->client_count; i++) {
+        struct client *client = &world->clients[i];
+        bool is_stuck = has_default(client) ? !can_get_word(client) : awaits_all_replicas(client);
+        if (has_default(client)) {
+            pause_until(client, until);
+        }
+        if (is_stuck && (has_default(client) || world->cluster.stands || world->one_fault.stands)) {
+            hinder(world, i, 0, until);
+        }
+    }
+}
+
+/* Under a harmless fault, an attempt has time for the electors unless nodes ping rarely. */
+void judge_confirmed_acquire(struct world *world, const struct hand *hand, bool answer)
+{
+    const struct client *client = hand->client;
+    const dlock_error *why = dlock_why(hand->lock);
+    const bool has_time = hand->options.wait_ms <= 0 && outlasts_confirmation(hand) &&
+                          delay_us(world) < PATIENCE_US + SLACK_US;
+    if (answer || why->code != DLOCK_UNREACHABLE || !has_default(client)) {
+        return;
+    }
+
+    world->counts->confirmations.denied += dlock_cause(hand->lock) == DLOCK_CAUSE_FEW_REPLICAS;
+    if (one_fault_is_harmless(world) && has_time && !client->hurries &&
+        !is_troubled(world, hand, hand->began_at)) {
+        find(world, "client %d.%d gets no lock, although the fault is harmless", client->number,
+             hand->number);
+    }
+}
+
+/* -------------------------------------------------------------------------------------- windows */
+
+static bool has_connected_since(const struct client *client, int64_t since)
+{
+    const struct world *world = client->world;
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        if (socket->open && socket->client == client->number &&
+            socket->route.role == ROLE_COMMANDS && socket->dialled_at >= since) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The replicas have hung up, and the electors do not miss the master yet. */
+static bool is_in_reset_window(const struct client *client)
+{
+    const struct world *world = client->world;
+    const struct partition *partition = &world->one_fault.partition;
+    const int64_t age_us = world->now - partition->began_at;
+    if (world->one_fault.fault != FAULT_RESET_PARTITION || partition->stage == PARTITION_NONE) {
+        return false;
+    }
+    if (world->fleet.stands) {
+        return age_us <= SENTINEL_WINDOW_US && has_connected_since(client, partition->began_at);
+    }
+    return age_us <= world->electors.node_timeout_us / 2 + CLUSTER_WINDOW_US;
+}
+
+/* Sentinels finish a failover even if they hear from the master again, and vouch for it meanwhile. */
+static bool is_in_late_failover(const struct world *world)
+{
+    const struct partition *partition = &world->one_fault.partition;
+    const bool is_under_way =
+        world->fleet.switches_at < NEVER || world->now <= partition->announced_by;
+    return world->fleet.stands && is_under_way && world->now >= partition->heals_at &&
+           !world->is_strict;
+}
+
+void confirmation_note_belief(struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    const int64_t safe_until = lock_safe_until(hand);
+    const bool is_new = safe_until > hand->counted_until;
+    hand->counted_until = safe_until;
+    if (!is_new || !has_default(hand->client)) {
+        return;
+    }
+
+    const bool fails_open = hand->doing == ASKING && hand->options.fail_open;
+    if (fails_open || is_in_reset_window(hand->client) || is_in_late_failover(world)) {
+        hand->unconfirmed_until = safe_until;
+    }
+
+    struct confirmation_counts *counts = &world->counts->confirmations;
+    const bool is_short = replicas_are_short(world, hand->server);
+    counts->by_electors += !fails_open && is_short;
+    counts->by_replicas += !fails_open && !is_short;
+}
+
+void judge_unconfirmed(struct world *world, struct hand *hand)
+{
+    if (!is_guarded(hand->client)) {
+        return;
+    }
+
+    if (lock_safe_until(hand) > hand->unconfirmed_until) {
+        find(world, "client %d.%d believes in lock%d, which one fault has lost",
+             hand->client->number, hand->number, hand->key);
+    } else if (!hand->excused) {
+        world->counts->confirmations.in_windows++;
+    }
+}
