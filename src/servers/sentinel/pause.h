@@ -56,11 +56,17 @@ static void dlocki_failover_join(dlocki_node *node)
     }
 }
 
+static bool dlocki_leads_failover(const dlocki_sentinel *sentinel)
+{
+    return dlocki_contains(dlocki_info_value(sentinel->fields, "\nflags\n"),
+                           "failover_in_progress");
+}
+
 /* A master that has crashed is "o_down"; Valkey 9 sets "s_down" in a planned failover too. */
 static bool dlocki_leads_planned_failover(const dlocki_sentinel *sentinel)
 {
     dlocki_part flags = dlocki_info_value(sentinel->fields, "\nflags\n");
-    return dlocki_contains(flags, "failover_in_progress") && !dlocki_contains(flags, "o_down");
+    return dlocki_leads_failover(sentinel) && !dlocki_contains(flags, "o_down");
 }
 
 static bool dlocki_has_promoted(const dlocki_sentinel *leader)

@@ -162,13 +162,25 @@ static inline void cluster_build(int masters, int replicas, int servers)
 }
 
 /* Returns the first factory. */
-static inline dlock_factory *cluster_begin(int factories)
+static inline dlock_factory *cluster_join(int factories)
 {
-    cluster_build(MASTERS, MASTERS, 2 * MASTERS);
     for (int i = 0; i < factories; i++) {
         join(NULL, NULL);
     }
     return the_crowd.factories[0];
+}
+
+static inline dlock_factory *cluster_begin(int factories)
+{
+    cluster_build(MASTERS, MASTERS, 2 * MASTERS);
+    return cluster_join(factories);
+}
+
+/* For scenes that count round trips: no lock needs a confirmation. */
+static inline dlock_factory *cluster_begin_without_replicas(int factories)
+{
+    cluster_build(MASTERS, 0, MASTERS);
+    return cluster_join(factories);
 }
 
 static inline void hide_the_map(void)

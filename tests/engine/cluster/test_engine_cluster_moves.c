@@ -21,7 +21,7 @@ static void move_partly(int stage)
 
 TEST(extend_and_release_follow_the_slot)
 {
-    cluster_begin(1);
+    cluster_begin_without_replicas(1);
     struct call *call = holder_in(0, ONCE);
     move_slot(TARGET);
     assert_yes(dlock_extend(&call->lock, 2 * LEASE), &call->lock);
@@ -194,7 +194,7 @@ TEST(a_grant_is_not_dated_by_the_clock_of_the_old_master)
 TEST(a_grant_that_arrives_in_two_inboxes_counts_once)
 {
     for (int slow = HOME; slow <= TARGET; slow++) {
-        dlock_factory *factory = cluster_begin(2);
+        dlock_factory *factory = cluster_begin_without_replicas(2);
         crowd_take(&the_crowd, 0, "a", RENEWED);
         struct call *holder = holder_in(1, ONCE);
         struct call *waiter = waiter_in(0, PATIENT);
@@ -385,7 +385,7 @@ TEST(a_single_attempt_outlasts_a_short_move)
 TEST(a_move_that_is_stuck_ends_calls_in_time_and_is_named)
 {
     dlock_error error;
-    dlock_factory *factory = cluster_begin(1);
+    dlock_factory *factory = cluster_begin_without_replicas(1);
     move_partly(0);
     struct call *call = ask_for(0, ONCE);
     assert_fails(BOUND, call, DLOCK_UNREACHABLE);

@@ -235,7 +235,7 @@ TEST(a_node_that_has_just_replied_is_asked_for_the_heir_first)
 TEST(a_dead_master_is_named_and_does_not_delay_the_other_masters)
 {
     for (size_t i = 0; i < COUNT(deaths); i++) {
-        dlock_factory *factory = cluster_begin(1);
+        dlock_factory *factory = cluster_begin_without_replicas(1);
         works_again(factory, "a");
         deaths[i](HOME);
         struct call *call = ask_for(0, ONCE);

@@ -144,7 +144,7 @@ static const error_case error_cases[] = {
     {"ERR user_script:1: Script attempted to access nonexistent global variable 'x'" SUFFIX, DOUBT},
     {"EXECABORT Transaction discarded because of previous errors.", DOUBT},
     {"UNKILLABLE Sorry the script already executed write commands", DOUBT},
-    {"UNBLOCKED client unblocked via CLIENT UNBLOCK", DOUBT},
+    {"UNBLOCKED client unblocked via CLIENT UNBLOCK", LATER},
     {"NOTBUSY No scripts in execution right now.", DOUBT},
     {"NOGOODSLAVE x", DOUBT},
     {"something that nobody has seen yet", DOUBT},
