@@ -56,7 +56,8 @@ plans test_url test_url
 plans command_keep test_command_keep
 check 'make test: a suite runs all its tests' eval '! says DLOCK_TEST'
 plans cluster "test_command_cluster test_command_list_cluster test_engine_cluster \
-test_engine_cluster_moves test_engine_cluster_nodes test_engine_cluster_outages test_live_cluster"
+test_engine_cluster_electors test_engine_cluster_moves test_engine_cluster_nodes \
+test_engine_cluster_outages test_live_cluster"
 
 run 60 env -u MAKEFLAGS make test T=a_release_removes_teh_label
 check 'make test: an unknown name fails' eval "is $status 2 && says 'No test, suite or subject'"

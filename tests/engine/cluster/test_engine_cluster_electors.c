@@ -1,0 +1,161 @@
+/* With no option, a lock counts if the replica confirms it, or other masters are in touch. */
+#include "tests/engine/cluster/cluster.h"
+
+enum { WAIT = DLOCKI_COMMAND_WAIT, CENSUS = DLOCKI_COMMAND_ROLE };
+
+/* What HOME has heard from another master. */
+enum contact { PONGS, IS_QUIET, OWES_PONG };
+
+static struct model_replica replica;
+static struct model_replication replication;
+static struct model_link links[WORLD_SERVERS];
+static enum contact contacts[WORLD_SERVERS];
+
+static void bus_run(struct world *world)
+{
+    const int viewed = world->viewed;
+    const int64_t clock_ms = server_now_us(on(HOME)) / 1000;
+    for (int i = 0; i < world->server_count; i++) {
+        links[i].pong_received_ms = clock_ms - (contacts[i] == PONGS ? 0 : 5000);
+        links[i].ping_sent_ms = contacts[i] == OWES_PONG ? clock_ms - 600 : 0;
+    }
+    on(viewed);
+}
+
+/* HOME's replica confirms. Its clock is far from the client's. */
+static dlock_factory *begin(const char *url, enum contact one, enum contact other)
+{
+    cluster_build(MASTERS, MASTERS, 2 * MASTERS);
+    replica = (struct model_replica){.port = 6379, .offset = 900000};
+    replication = (struct model_replication){&replica, 1, 900000};
+    world_switches(on(HOME))->replication = &replication;
+    world_switches(on(HOME))->replicas = 1;
+    world_switches(on(HOME))->links = links;
+    server_at(HOME)->ahead_ms = 3600000;
+
+    memset(contacts, 0, sizeof contacts);
+    contacts[HOME] = OWES_PONG;   /* its own line means nothing */
+    contacts[SEED] = one;
+    contacts[TARGET] = other;
+    the_world.judge = bus_run;
+    return join(url, NULL);
+}
+
+static void silence_the_replica(void)
+{
+    world_switches(on(HOME))->replicas = 0;
+}
+
+static void expect(bool counts)
+{
+    struct call *call = ask_for(0, ONCE);
+    if (counts) {
+        assert_succeeds(BOUND, call);
+        crowd_release(call);
+    } else {
+        assert_fails(BOUND, call, DLOCK_UNREACHABLE);
+        assert_mentions(dlock_why(&call->lock)->text, "may have been replaced");
+    }
+    run(SETTLE);
+}
+
+TEST(a_replica_that_confirms_needs_no_other_master)
+{
+    dlock_factory *factory = begin(NULL, OWES_PONG, OWES_PONG);
+    expect(true);
+    assert_int_equal(pair_ms(factory, "k"), 2 * TRIP);
+    assert_int_equal(several_seen(HOME, WAIT), 2);
+    assert_int_equal(several_seen(HOME, CENSUS), 1);
+    assert_int_equal(several_seen(HOME, REQUEST_NODES), 0);
+    servers_end();
+}
+
+TEST(half_of_the_masters_must_be_in_touch)
+{
+    static const struct {
+        enum contact one, other;
+        bool has_hung_up, counts;
+    } rows[] = {
+        {PONGS, OWES_PONG, false, true},
+        {IS_QUIET, IS_QUIET, false, false},
+        {IS_QUIET, OWES_PONG, true, true},
+        {OWES_PONG, OWES_PONG, true, false},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        (void)begin(NULL, rows[i].one, rows[i].other);
+        expect(true);
+        silence_the_replica();
+        replication.count = !rows[i].has_hung_up;
+        expect(rows[i].counts);
+        servers_end();
+    }
+}
+
+TEST(a_replica_that_only_the_map_knows_is_missing)
+{
+    (void)begin(NULL, OWES_PONG, OWES_PONG);
+    replication.count = 0;
+    expect(false);
+    servers_end();
+}
+
+TEST(masters_that_cannot_be_asked_cost_no_lock)
+{
+    static const char *const replies[] = {
+        "-NOPERM this user has no permissions to run the 'cluster|nodes' command\r\n",
+        "*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$1\r\na\r\n:1\r\n",
+        "$54\r\na b master - 0 0 1 up 0-9\nc d master - 0 0 1 up 10-99\n\r\n",
+    };
+    for (size_t i = 0; i < COUNT(replies); i++) {
+        (void)begin(NULL, OWES_PONG, OWES_PONG);
+        silence_the_replica();
+        several_answer(HOME, REQUEST_NODES, replies[i]);
+        expect(true);
+        servers_end();
+    }
+}
+
+TEST(a_passing_error_is_no_word)
+{
+    static const int kinds[] = {REQUEST_NODES, DLOCKI_COMMAND_QUERY, CENSUS};
+    for (size_t i = 0; i < COUNT(kinds); i++) {
+        (void)begin(NULL, OWES_PONG, OWES_PONG);
+        silence_the_replica();
+        several_answer(HOME, kinds[i], "-BUSY Redis is busy running a script\r\n");
+        expect(false);
+        servers_end();
+    }
+}
+
+TEST(the_list_of_a_large_cluster_is_read)
+{
+    enum { LENGTH = 70000 };
+    static char reply[LENGTH + 16];
+    int head = snprintf(reply, sizeof reply, "$%d\r\n", LENGTH);
+    memset(reply + head, '\n', LENGTH);
+    memcpy(reply + head + LENGTH, "\r\n", 3);
+
+    (void)begin(NULL, PONGS, PONGS);
+    silence_the_replica();
+    several_answer(HOME, REQUEST_NODES, reply);
+    expect(true);
+    assert_int_equal(several_seen(HOME, ASK), 1);
+    servers_end();
+}
+
+TEST(a_plain_url_and_replicas_0_send_no_further_command)
+{
+    static const char *const urls[] = {"redis://s0", "redis+cluster://s0?replicas=0"};
+    for (size_t i = 0; i < COUNT(urls); i++) {
+        (void)begin(urls[i], OWES_PONG, OWES_PONG);
+        silence_the_replica();
+        expect(true);
+        assert_int_equal(seen_count(WAIT) + seen_count(CENSUS), 0);
+        servers_end();
+    }
+}
+
+int main(void)
+{
+    return run_suite();
+}

@@ -1,0 +1,388 @@
+/* With no option, a lock counts if the replica confirms it, or the sentinels vouch for the master. */
+#include "tests/engine/sentinel/sentinels.h"
+
+enum {
+    SETTLE = 20 * LATENCY,
+    PATIENCE = 1750,
+    HEARS = 0,
+    FADES = 1900,   /* within 2 s, but not since the replica was missed */
+    DEAF = 9000,
+    DOWN = -2,
+    WAIT = DLOCKI_COMMAND_WAIT
+};
+
+static struct model_replica replica;
+static struct model_replication replication;
+static struct model_watch watches[SENTINELS];
+static struct model_peer peers[6];
+
+static struct model_switches *of_sentinel(int i)
+{
+    return model_switches(sentinel(i)->model);
+}
+
+/* The master has one replica, which confirms. Returns a factory for this URL. */
+static dlock_factory *begin_with(const char *url)
+{
+    struct crowd *crowd = begin();
+    replica = (struct model_replica){.port = PORT, .offset = 900000};
+    replication = (struct model_replication){&replica, 1, 900000};
+    world_switches(&the_world)->replication = &replication;
+    world_switches(&the_world)->replicas = 1;
+
+    for (size_t i = 0; i < COUNT(peers); i++) {
+        peers[i] = (struct model_peer){"peer", 26379, GHOST "0000", HEARS};
+    }
+    for (int i = 0; i < SENTINELS; i++) {
+        watches[i] = (struct model_watch){HEARS, 2, 1, peers, 2};
+        of_sentinel(i)->watch = &watches[i];
+    }
+
+    the_world.url = url != NULL ? url : the_world.url;
+    return crowd_join(crowd, &fake_kernel, NULL);
+}
+
+static void end(void)
+{
+    the_world.fault_count = 0;
+    crowd_run(&the_crowd, SETTLE);
+    crowd_close(&the_crowd);
+}
+
+static void silence_the_replica(void)
+{
+    world_switches(&the_world)->replicas = 0;
+}
+
+/* The master keeps only the first sentinel. */
+static void partition(void)
+{
+    silence_the_replica();
+    watches[1].silent_ms = watches[2].silent_ms = DEAF;
+}
+
+static bool gets_lock(dlock_factory *factory, const dlock_options *options)
+{
+    dlock_lock lock = DLOCK_INIT;
+    bool is_acquired = dlock_acquire(factory, &lock, "k", options);
+    if (is_acquired) {
+        assert_true(dlock_release(&lock));
+    } else {
+        assert_code(&lock, DLOCK_UNREACHABLE);
+        assert_int_equal(dlock_cause(&lock), DLOCK_CAUSE_FEW_REPLICAS);
+        assert_non_null(strstr(dlock_why(&lock)->text, "replica"));
+    }
+    return is_acquired;
+}
+
+TEST(a_replica_that_confirms_needs_no_sentinel)
+{
+    dlock_factory *factory = begin_with(NULL);
+    watches[0].silent_ms = watches[1].silent_ms = watches[2].silent_ms = DEAF;
+    assert_true(gets_lock(factory, &try_once));
+
+    int64_t began_at = the_world.now;
+    assert_true(gets_lock(factory, &try_once));
+    assert_int_equal(the_world.now - began_at, 4 * LATENCY);
+    assert_int_equal(world_seen(&the_world, WAIT), 2);
+    assert_int_equal(world_seen(&the_world, DLOCKI_COMMAND_EPOCH), SENTINELS);
+    assert_int_equal(world_seen(&the_world, DLOCKI_COMMAND_ROLE), 0);
+    end();
+}
+
+TEST(a_cut_off_master_fails_before_the_attempt_ends_and_keeps_no_lock)
+{
+    dlock_factory *factory = begin_with(NULL);
+    assert_true(gets_lock(factory, &try_once));
+    partition();
+
+    int64_t began_at = the_world.now;
+    assert_false(gets_lock(factory, &try_once));
+    assert_in_range(the_world.now - began_at, PATIENCE, PATIENCE + SETTLE);
+    assert_in_range(world_seen(&the_world, DLOCKI_COMMAND_EPOCH), 7 * SENTINELS, 9 * SENTINELS);
+    assert_false(gets_lock(factory, &(dlock_options){.expiry_ms = 10000, .wait_ms = 100}));
+    crowd_run(&the_crowd, SETTLE);
+    assert_string_equal(world_holder(&the_world, "k"), "");
+    end();
+}
+
+TEST(half_of_the_sentinels_must_have_heard_since_the_miss)
+{
+    static const struct {
+        int64_t silent_ms[SENTINELS];
+        int quorum;
+        bool counts;
+    } rows[] = {
+        {{HEARS, HEARS, HEARS}, 2, true}, {{HEARS, HEARS, DEAF}, 2, true},
+        {{HEARS, HEARS, DOWN}, 2, true},  {{HEARS, 900, 900}, 2, true},
+        {{HEARS, DOWN, DOWN}, 2, false},  {{HEARS, FADES, FADES}, 3, false},
+        {{HEARS, HEARS, DEAF}, 1, false}, {{HEARS, HEARS, DOWN}, 1, true},
+    };
+    for (size_t row = 0; row < COUNT(rows); row++) {
+        dlock_factory *factory = begin_with(NULL);
+        for (int i = 0; i < SENTINELS; i++) {
+            watches[i].silent_ms = rows[row].silent_ms[i];
+            watches[i].quorum = rows[row].quorum;
+            sentinel(i)->now_errno = rows[row].silent_ms[i] == DOWN ? ECONNREFUSED : 0;
+        }
+        silence_the_replica();
+        assert_int_equal(gets_lock(factory, &try_once), rows[row].counts);
+        end();
+    }
+}
+
+TEST(a_replica_that_was_gone_before_costs_no_time_but_needs_a_recent_word)
+{
+    for (int is_recent = 0; is_recent < 2; is_recent++) {
+        dlock_factory *factory = begin_with(NULL);
+        replication.count = 0;
+        watches[1].silent_ms = watches[2].silent_ms = is_recent ? FADES : 2100;
+
+        int64_t began_at = the_world.now;
+        assert_int_equal(gets_lock(factory, &try_once), is_recent);
+        assert_int_equal(the_world.now - began_at < SETTLE, is_recent);
+        assert_int_equal(world_seen(&the_world, WAIT), 0);
+        end();
+    }
+}
+
+TEST(sentinels_beyond_the_url_count_if_a_voucher_hears_them)
+{
+    static const struct {
+        int known, alive, quorum;
+        bool hides_peers, counts;
+    } rows[] = {
+        {2, 1, 2, false, true}, {2, 0, 2, false, false}, {2, 0, 1, false, false},
+        {6, 1, 2, false, true}, {3, 1, 2, false, true},  {4, 1, 3, false, false},
+        {4, 2, 3, false, true}, {2, 0, 2, true, true},   {1, 0, 2, false, true},
+    };
+    for (size_t row = 0; row < COUNT(rows); row++) {
+        dlock_factory *factory = begin_with("redis+sentinel://s0/led");
+        watches[0].peer_count = rows[row].known;
+        watches[0].quorum = rows[row].quorum;
+        of_sentinel(0)->no_peers = rows[row].hides_peers;
+        for (int i = rows[row].alive; i < rows[row].known; i++) {
+            peers[i].silent_ms = FADES;
+        }
+        silence_the_replica();
+        assert_int_equal(gets_lock(factory, &try_once), rows[row].counts);
+        end();
+    }
+}
+
+TEST(a_passing_error_is_no_denial)
+{
+    static const int kinds[] = {DLOCKI_COMMAND_EPOCH, REQUEST_PEERS};
+    for (size_t i = 0; i < COUNT(kinds); i++) {
+        dlock_factory *factory = begin_with("redis+sentinel://s0/led");
+        assert_true(gets_lock(factory, &try_once));
+        world_answer(&the_world, kinds[i], "-BUSY Redis is busy running a script\r\n")->times = 99;
+        silence_the_replica();
+        assert_false(gets_lock(factory, &try_once));
+        end();
+    }
+}
+
+TEST(a_sentinel_of_another_master_does_not_vouch)
+{
+    dlock_factory *factory = begin_with(NULL);
+    names(0, 0, 5);
+    names(1, 1, 4);
+    names(2, 1, 4);
+    silence_the_replica();
+    assert_false(gets_lock(factory, &try_once));
+    end();
+}
+
+/* The partition has healed, but the sentinels go on with their failover. */
+TEST(no_word_counts_while_a_sentinel_promotes_a_replica)
+{
+    dlock_factory *factory = begin_with(NULL);
+    of_sentinel(0)->failover_state = "wait_promotion";
+    of_sentinel(0)->failover_flags = "o_down,master,failover_in_progress";
+    silence_the_replica();
+    assert_false(gets_lock(factory, &try_once));
+    end();
+}
+
+TEST(the_leader_of_a_failover_vouches_for_the_replica_that_it_has_promoted)
+{
+    dlock_factory *factory = begin_with(NULL);
+    of_sentinel(0)->failover_state = "reconf_slaves";
+    of_sentinel(0)->failover_flags = "s_down,o_down,master,failover_in_progress";
+    watches[0].silent_ms = DEAF;
+    sentinel(2)->now_errno = ECONNREFUSED;
+    replication.count = 0;
+    assert_true(gets_lock(factory, &try_once));
+    end();
+}
+
+TEST(what_cannot_be_asked_costs_no_lock)
+{
+    for (int lack = 0; lack < 5; lack++) {
+        dlock_factory *factory = begin_with(NULL);
+        partition();
+        world_switches(&the_world)->no_wait = lack == 0;
+        world_switches(&the_world)->lacks_wait = lack == 1;
+        world_switches(&the_world)->no_info = lack == 2;
+        of_sentinel(0)->no_epoch = lack == 3;
+        watches[0].silent_ms = lack == 4 ? -1 : HEARS;
+
+        assert_true(gets_lock(factory, &try_once));
+        assert_true(gets_lock(factory, &try_once));
+        assert_int_equal(world_seen(&the_world, WAIT), lack != 2);
+        end();
+    }
+}
+
+TEST(replicas_0_and_fail_open_need_no_confirmation)
+{
+    dlock_factory *factory = begin_with("redis+sentinel://s0,s1,s2/led?replicas=0");
+    partition();
+    assert_true(gets_lock(factory, &try_once));
+
+    dlock_lock lock = DLOCK_INIT;
+    const dlock_options fails_open = {.expiry_ms = 10000, .fail_open = true};
+    assert_true(dlock_acquire(the_crowd.factories[0], &lock, "k", &fails_open));
+    assert_false(dlock_is_degraded(&lock));
+    assert_int_equal(world_seen(&the_world, WAIT), 0);
+    assert_false(dlock_extend(&lock, 20000));
+    assert_true(dlock_release(&lock));
+    end();
+}
+
+TEST(every_way_to_get_or_lengthen_a_lock_needs_the_word)
+{
+    static const char *const keys[] = {"a", "b"};
+    dlock_factory *factory = begin_with(NULL);
+    dlock_lock held = DLOCK_INIT;
+    dlock_lock locks[2] = {DLOCK_INIT, DLOCK_INIT};
+    assert_true(dlock_acquire(factory, &held, "held", &waits));
+    partition();
+
+    assert_false(gets_lock(factory, &(dlock_options){.expiry_ms = 9000, .holders = DLOCK_SHARED}));
+    assert_false(gets_lock(factory, &(dlock_options){.expiry_ms = 9000, .holders = 2}));
+    assert_false(gets_lock(factory, &(dlock_options){.expiry_ms = 9000, .no_fence = true}));
+    assert_false(dlock_acquire_all(factory, locks, keys, COUNT(keys), &try_once));
+    assert_false(dlock_extend(&held, 90000));
+    assert_int_equal(dlock_once_begin(&held, "job", DLOCK_ONCE_DEFAULT), -1);
+    assert_false(dlock_once_finish(&held, "job", 1000));
+    assert_false(dlock_adopt(factory, &locks[0], "held", dlock_owner(&held), &try_once));
+    assert_int_equal(dlock_cause(&locks[0]), DLOCK_CAUSE_FEW_REPLICAS);
+
+    world_flush(&the_world);
+    dlock_forget(&held);
+    end();
+}
+
+TEST(a_renewed_lock_is_lost_in_a_partition_and_kept_without_its_replica)
+{
+    for (int is_cut = 0; is_cut < 2; is_cut++) {
+        (void)begin_with(NULL);
+        struct call *call =
+            crowd_take(&the_crowd, 1, "k", &(dlock_options){.expiry_ms = 9000, .auto_renew = true});
+        (is_cut ? partition : silence_the_replica)();
+        crowd_run(&the_crowd, is_cut ? 9000 : 40000);
+        assert_int_equal(call->lost, is_cut);
+        end();
+    }
+}
+
+TEST(a_hand_off_needs_an_extend_only_where_there_is_something_to_confirm)
+{
+    enum { WITHOUT_REPLICAS, CONFIRMED, CUT_OFF, SCENES };
+    for (int scene = 0; scene < SCENES; scene++) {
+        (void)begin_with(NULL);
+        for (int i = 0; i < SENTINELS && scene == WITHOUT_REPLICAS; i++) {
+            replication.count = watches[i].replicas = 0;
+        }
+        ghost_hold(&the_world, "k", 60000);
+        struct call *waiter = crowd_acquire(&the_crowd, 1, "k", &waits);
+        crowd_run(&the_crowd, SETTLE);
+        if (scene == CUT_OFF) {
+            partition();
+        }
+
+        ghost_release(&the_world);
+        crowd_run(&the_crowd, SETTLE);
+        assert_int_equal(waiter->told, scene != CUT_OFF);
+        assert_int_equal(world_seen(&the_world, DLOCKI_COMMAND_EXTEND), scene != WITHOUT_REPLICAS);
+        end();
+    }
+}
+
+TEST(a_replica_that_joins_is_found_by_the_next_census)
+{
+    dlock_factory *factory = begin_with(NULL);
+    for (int i = 0; i < SENTINELS; i++) {
+        replication.count = watches[i].replicas = 0;
+    }
+    assert_true(gets_lock(factory, &try_once));
+
+    replication.count = 1;
+    crowd_run(&the_crowd, 5000);
+    partition();
+    assert_false(gets_lock(factory, &try_once));
+    end();
+}
+
+TEST(a_master_that_is_demoted_meanwhile_confirms_nothing)
+{
+    static const struct {
+        int kind;
+        const char *reply;
+    } rows[] = {
+        {WAIT, "-UNBLOCKED force unblock from blocking operation\r\n"},
+        {WAIT, "-ERR WAIT cannot be used with replica instances.\r\n"},
+        {DLOCKI_COMMAND_ROLE, "$34\r\n\nrole:slave\r\nconnected_slaves:0\r\n\n\r\n"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        dlock_factory *factory = begin_with(NULL);
+        dlock_lock lock = DLOCK_INIT;
+        silence_the_replica();
+        world_answer(&the_world, rows[i].kind, rows[i].reply);
+        assert_false(dlock_acquire(factory, &lock, "k", &try_once));
+        assert_non_null(strstr(dlock_why(&lock)->text, "may have become one"));
+        end();
+    }
+}
+
+TEST(one_wait_confirms_more_locks_than_a_link_has_flights)
+{
+    enum { LOCKS = 300 };
+    (void)begin_with(NULL);
+    crowd_release(crowd_take(&the_crowd, 1, "k", &try_once));
+    world_fault(&the_world, FAULT_DELAY, WAIT)->delay_ms = 100;
+    for (int i = 0; i < LOCKS; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "k%d", i);
+        crowd_acquire(&the_crowd, 1, key, &try_once);
+    }
+
+    crowd_run(&the_crowd, 400);
+    for (int i = 1; i <= LOCKS; i++) {
+        assert_true(dlock_is_acquired(&the_crowd.calls[i].lock));
+    }
+    assert_in_range(world_seen(&the_world, WAIT), 2, 3);
+    end();
+}
+
+TEST(sentinels_that_were_set_up_for_different_masters_are_a_tie)
+{
+    for (int is_same = 0; is_same < 2; is_same++) {
+        dlock_factory *factory = begin_with("redis+sentinel://s0,s1/led");
+        dlock_lock lock = DLOCK_INIT;
+        names(1, 1, 0);
+        of_sentinel(0)->master_id = world_switches(&the_world)->run_id = GHOST "0000";
+        of_sentinel(1)->master_id = is_same ? GHOST "0000" : "1111" GHOST;
+
+        assert_int_equal(dlock_acquire(factory, &lock, "k", &try_once), is_same);
+        assert_int_equal(strstr(dlock_why(&lock)->text, "set up for different") == NULL, is_same);
+        end();
+    }
+}
+
+int main(void)
+{
+    return run_suite();
+}
