@@ -37,6 +37,7 @@ struct ballot {
     int company;      /* the most that one voucher has heard, itself included  */
     bool is_blind;
     bool lacks_peers;
+    bool is_replacing;
 };
 
 static inline int ballot_age(const struct ballot *ballot)
@@ -79,8 +80,12 @@ static inline int ballot_peers_reply(const struct ballot *ballot, dlocki_sentine
     return heard;
 }
 
-static inline void ballot_peers_deny(dlocki_sentinel *sentinel)
+/* A denial must not make the ages in an earlier reply look new. */
+static inline void ballot_peers_deny(const struct ballot *ballot, dlocki_sentinel *sentinel)
 {
+    (void)ballot_peers_reply(ballot, sentinel);
+    sentinel->peers_at -= ballot->fresh_ms + 1;
+
     struct draft draft = {0};
     draft_add(&draft, "-NOPERM this user may not\r\n");
     ballot_reply(sentinel, &draft, DLOCKI_COMMAND_SELF, &sentinel->peers);
@@ -91,9 +96,12 @@ static inline void ballot_vote(struct ballot *ballot, dlocki_sentinel *sentinel,
                                int age_ms)
 {
     const int replicas = dice(3);
+    const bool leads_failover = dice_one_in(16);
     struct draft draft = {0};
-    draft_add(&draft, "*12\r\n");
+    draft_add(&draft, "*14\r\n");
     ballot_field(&draft, "port", epoch);
+    plain_bulk(&draft, "flags");
+    plain_bulk(&draft, leads_failover ? "o_down,master,failover_in_progress" : "master");
     ballot_field(&draft, age_ms >= 0 ? "last-ok-ping-reply" : "last-ping-reply", abs(age_ms));
     ballot_field(&draft, "config-epoch", epoch);
     ballot_field(&draft, "num-slaves", replicas);
@@ -101,6 +109,7 @@ static inline void ballot_vote(struct ballot *ballot, dlocki_sentinel *sentinel,
     ballot_field(&draft, "quorum", ballot->quorum);
     ballot_reply(sentinel, &draft, DLOCKI_COMMAND_EPOCH, &sentinel->text);
     ballot->named = (int)dlocki_most(ballot->named, replicas);
+    ballot->is_replacing |= leads_failover && epoch == 1;
 
     draft.length = 0;
     draft_add(&draft, "*2\r\n");
@@ -121,7 +130,7 @@ static inline void ballot_sentinel_draw(struct ballot *ballot, dlocki_sentinel *
         company = 1 + ballot_peers_reply(ballot, sentinel);
     }
     if (hides_peers) {
-        ballot_peers_deny(sentinel);
+        ballot_peers_deny(ballot, sentinel);
     }
     ballot_vote(ballot, sentinel, names_ours ? 1 : 2, age_ms);
     sentinel->link.state = is_connected ? DLOCKI_LINK_OPEN : DLOCKI_LINK_DOWN;
@@ -140,7 +149,8 @@ static inline bool ballot_vouches(const struct ballot *ballot)
     const int presumed = (int)dlocki_most(ballot->listed, ballot->lacks_peers ? 0 : by_quorum);
     const int half = ((int)dlocki_least(ballot->known, presumed) + 1) / 2;
     const bool has_half = ballot->vouchers >= half || ballot->company >= half;
-    return ballot->is_blind || (has_half && ballot->doubters < ballot->quorum);
+    const bool is_doubted = ballot->is_replacing || ballot->doubters >= ballot->quorum;
+    return ballot->is_blind || (has_half && !is_doubted);
 }
 
 static inline void electors_sentinels_case(void)
