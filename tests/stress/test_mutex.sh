@@ -232,7 +232,9 @@ check "a server of the user's: nothing was done to it" unharmed
 check "a server of the user's: no event" json server_events '\[\]'
 leaves_nothing "a server of the user's"
 
-sed -n '/^    ACL SETUSER locker reset/,/^$/p' docs/operations.md | tr '\n' ' ' | redis >/dev/null
+# A single server needs no right of the last line.
+sed -n '/^ *+info /d; /^    ACL SETUSER locker reset/,/^$/p' docs/operations.md | tr '\n' ' ' |
+    redis >/dev/null
 locker="unix://locker:password@$socket?prefix=orders:"
 run 60 "$mutex" --url "$locker" --seconds 2 --processes 4 --json "$work/json"
 check 'the ACL user of the docs: status 0' is "$status" 0

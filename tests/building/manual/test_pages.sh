@@ -294,10 +294,11 @@ check 'by the man page, a lease of three times the outage is enough' \
 
 # --- the rights of operations.md and of doctor
 
-# doctor sends EVAL, SELECT and CLIENT SETNAME itself, so its table does not have them.
+# doctor sends EVAL, SELECT and CLIENT SETNAME itself, so its table does not have them. The line
+# that begins with +info is not for a single server.
 same_set 'doctor asks for each right of the smallest user and of several holders' \
-    "$(sed -n '/^    ACL SETUSER locker /,/^$/p' docs/operations.md | grep -oE '[+][a-z|]+' |
-        grep -vxE '[+](eval|select|client[|]setname)')" \
+    "$(sed -n '/^ *+info /d; /^    ACL SETUSER locker /,/^$/p' docs/operations.md |
+        grep -oE '[+][a-z|]+' | grep -vxE '[+](eval|select|client[|]setname)')" \
     "$(sed -n 's/^ *{"\(+[a-z|]*\)", .*ALWAYS},$/\1/p' cli/doctor/doctor_rights.c)"
 
 # --- the man page and the code

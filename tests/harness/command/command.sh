@@ -114,7 +114,7 @@ exits() {
 }
 leaves() { : >"$work/client.$1.end" && exits "$1" 0; }
 
-# documented_user [RULE...]: prints the ACL command of docs/operations.md, with these rules added.
-documented_user() {
-    echo "$(sed -n '/^    ACL SETUSER locker reset/,/^$/p' docs/operations.md | xargs) $*"
-}
+# documented_acl USER: prints the lines of the ACL command that creates it in docs/operations.md.
+documented_acl() { sed -n "/^    ACL SETUSER $1 reset/,/^\$/p" docs/operations.md; }
+# documented_user [RULE...]: prints that command for a single server, with these rules added.
+documented_user() { echo "$(documented_acl locker | sed '/^ *+info /d' | xargs) $*"; }
