@@ -51,6 +51,8 @@ bool next_node(const char **text, struct node *node)
             node->refuses_failover = strstr(word, "nofailover") != NULL;
         } else if (field == 3) {
             snprintf(node->master_id, sizeof node->master_id, "%.40s", word);
+        } else if (field == 5) {
+            node->has_pong = word[0] >= '1' && word[0] <= '9';
         } else if (field >= 8) {
             read_slots(node, word);
         }

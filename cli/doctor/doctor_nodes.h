@@ -15,6 +15,7 @@ struct node {
     bool is_myself;
     bool has_failed;
     bool refuses_failover;        /* it has cluster-replica-no-failover             */
+    bool has_pong;                /* the list says when it last replied             */
     int slots;
     int moving;
     bool serves[CLUSTER_SLOTS];   /* without the slots that are moving away         */

@@ -224,12 +224,12 @@ void check_rights(struct report *report, const char *key, unsigned works)
 
 /* --- a replica */
 
-static void compare_rights(struct report *report, struct rights rights)
+/* True: a line has been printed. */
+static bool lacks_rights(struct report *report, struct rights rights)
 {
     struct lack lack = lack_of(rights.denied & ~report->rights.denied, WORKS_ALL);
     if (lack.features == 0) {
-        say(report, LEVEL_OK, "rights", "this user has the rights that it has on the master");
-        return;
+        return false;
     }
 
     unsigned vital = WORKS_EXCLUSION | (wants_sharing(report->settings) ? WORKS_SHARING : 0);
@@ -237,6 +237,22 @@ static void compare_rights(struct report *report, struct rights rights)
     say(report, (lack.features & vital) != 0 ? LEVEL_PROBLEM : LEVEL_WARNING, "rights",
         "a failover needs the master's keys, channels and commands for this user, but it denies%s",
         lack.rules);
+    return true;
+}
+
+/* A server checks the rights before it refuses WAIT as a replica, so this needs no script. */
+static bool lacks_confirming_rights(struct report *report)
+{
+    dlock_factory *factory = report->server.factory;
+    bool denies_wait = dlocki_tool_is_denied(factory, "WAIT 0", "0");
+    bool denies_nodes = report->in_cluster && dlocki_tool_is_denied(factory, "CLUSTER NODES", NULL);
+    if (denies_wait || denies_nodes) {
+        say(report, LEVEL_WARNING, "rights",
+            "once it is the master, a failover or a network partition can give a lock two holders: "
+            "allow%s%s",
+            denies_wait ? " +wait" : "", denies_nodes ? " +cluster|nodes" : "");
+    }
+    return denies_wait || denies_nodes;
 }
 
 void check_replica_rights(struct report *report)
@@ -245,6 +261,8 @@ void check_replica_rights(struct report *report)
     if (!report->has_granted) {
         return;
     }
+
+    bool has_warned = report->setup.finds_replicas && lacks_confirming_rights(report);
 
     struct rights rights = {.is_known = false};
     if (report->rights.is_known && !read_rights(report, &rights)) {
@@ -255,7 +273,7 @@ void check_replica_rights(struct report *report)
         say_unchecked(report, WORKS_ALL, "rights",
                       "no script could ask for them (that needs Redis 7); make sure that this "
                       "user has the same rights as on the master");
-    } else {
-        compare_rights(report, rights);
+    } else if (!lacks_rights(report, rights) && !has_warned) {
+        say(report, LEVEL_OK, "rights", "this user has the rights that it has on the master");
     }
 }

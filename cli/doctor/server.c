@@ -33,6 +33,14 @@ long long server_number(const struct server *server, const char *name)
     return strtoll(server_info(server, name).text, NULL, 10);
 }
 
+bool server_replica_line(const struct server *server, int index, struct value *line)
+{
+    char name[32];
+    snprintf(name, sizeof name, "slave%d", index);
+    *line = server_info(server, name);
+    return line->text[0] != '\0';
+}
+
 bool server_follows(const struct server *replica, const struct server *master)
 {
     struct value history = server_info(master, "master_replid");
@@ -116,6 +124,13 @@ struct value server_setting(struct server *server, const char *name)
                  name);
     }
     return value;
+}
+
+int64_t now_us(void)
+{
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
 bool server_read_clock(struct server *server, struct clock_offset *offset)

@@ -26,6 +26,9 @@ struct clock_offset {
     int64_t error_ms;
 };
 
+/* A monotonic clock, for times below a millisecond. */
+int64_t now_us(void);
+
 /* False: the server cannot be reached, or refuses the login. */
 bool server_replies(struct server *server);
 
@@ -40,6 +43,9 @@ char *read_nodes(struct server *server);
 /* From a line "name:value" of the INFO that was read last. */
 struct value server_info(const struct server *server, const char *name);
 long long server_number(const struct server *server, const char *name);   /* 0 if it is missing */
+
+/* A master's INFO has a line for each connected replica. False: there is none with this index. */
+bool server_replica_line(const struct server *server, int index, struct value *line);
 
 /* By the INFO that each has read last: is the first server a synchronized replica of the second? */
 bool server_follows(const struct server *replica, const struct server *master);

@@ -74,7 +74,7 @@ for node in 0 1 2; do
         finds_at $node warning failover 'cluster-node-timeout is 60000, .* lease of 200 s'
     check "doctor: leaves no key there" has_no_test_keys $node
 done
-check 'doctor: names the partition' finds_at 0 warning replicas partition
+check 'doctor: locks wait for the replicas' finds_at 0 ok replicas 'waits for them'
 check 'doctor: has checked all six nodes' \
     eval 'is "$(grep -c "^ok  *rights " "$out")" 6 && says "exclusion: yes, fence: yes, queue: yes"'
 ask 4 acl setuser default -asking >/dev/null

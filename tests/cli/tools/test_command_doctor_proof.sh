@@ -350,17 +350,21 @@ check 'TLS: an address of a cluster redirects to another certificate' says "$all
 # --- Sentinel
 
 serve "sentinel monitor m 127.0.0.1 ${master##*:} 1
-user blind on >word ~* &* +@all -sentinel|master" --sentinel && sentinel=$url
+user blind on >word ~* &* +@all -sentinel|master
+user former on >word ~* &* +@all -sentinel|replicas" --sentinel && sentinel=$url
 until_true 60 replies "$sentinel" slaves=1 info sentinel
 watched=redis+sentinel://${sentinel#redis://}/m
 
-doctor "$watched"
+doctor "$watched?replicas=0"
 check 'Sentinel: the warning names the partition' finds warning 'replicas .*partition'
 doctor "$watched?replicas=1&replicas_timeout_ms=30000"
 check 'Sentinel with replicas=1: it does not' eval 'finds warning replicas && ! says partition'
 
+# This user of the sentinel may not read the replicas' priorities.
+unranked="redis+sentinel://locker:password@${sentinel#redis://}/m"
+unranked="$unranked?sentinel_username=former&sentinel_password=word"
 ask "$replica" acl deluser locker >/dev/null
-doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
+doctor "$unranked" orders:
 check 'a replica lacks the user: a problem' \
     eval 'finds problem rights && says "exclusion: until a failover" && is "$status" 2'
 check 'a replica lacks the user: it is named' on_replica warning rights
@@ -369,17 +373,17 @@ serve "$sound
 replicaof 127.0.0.1 ${master##*:}
 $(documented_user +info | sed 's/^ACL SETUSER/user/')" && second=$url
 until_true 60 replies "$second" link_status:up info replication
-doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
+doctor "$unranked" orders:
 check 'one of two replicas lacks the user: it may be a backup' \
     eval 'on_replica warning rights && says "$only_master" && is "$status" 1'
 ask "$second" config set replica-priority 0 >/dev/null
-doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
+doctor "$unranked" orders:
 check 'only a backup has the user: a problem' eval 'finds problem rights && is "$status" 2'
 
 until_true 60 replies "$sentinel" slaves=2 info sentinel
 halt "$second" KILL
 until_true 60 replies "$master" connected_slaves:1 info replication
-doctor "redis+sentinel://locker:password@${sentinel#redis://}/m" orders:
+doctor "$unranked" orders:
 check 'the replica that has the user is down: a problem' is "$status" 2
 ask "$sentinel" sentinel reset m >/dev/null
 until_true 60 replies "$sentinel" slaves=1 info sentinel
