@@ -41,7 +41,7 @@ TEST(a_census_tells_the_replicas_apart)
         {SOUND, 1, 1, 0, 0},
         {HEAD(1) LINE(0, online, 5, 2) TAIL(900000), 1, 1, 0, 0},
         {HEAD(1) LINE(0, online, 5, 3) TAIL(900000), 1, 0, 0, 1},
-        {HEAD(1) LINE(0, wait_bgsave, 0, 0) TAIL(900000), 1, 0, 0, 0},
+        {HEAD(1) LINE(0, wait_bgsave, 0, 0) TAIL(140), 1, 0, 0, 0},
         {HEAD(1) LINE(0, online, 0, 0) TAIL(900000), 1, 0, 0, 0},
         {HEAD(1) LINE(0, online, 0, 0) TAIL(140), 1, 1, 1, 0},
         {HEAD(1) LINE(0, online, 0, 0) TAIL(0), 1, 1, 0, 0},

@@ -146,19 +146,19 @@ TEST(a_passing_error_is_no_word)
     }
 }
 
-TEST(the_list_of_a_large_cluster_is_read)
+TEST(the_list_of_a_large_cluster_may_be_long)
 {
-    enum { LENGTH = 70000 };
-    static char reply[LENGTH + 16];
-    int head = snprintf(reply, sizeof reply, "$%d\r\n", LENGTH);
-    memset(reply + head, '\n', LENGTH);
-    memcpy(reply + head + LENGTH, "\r\n", 3);
+    static char beginning[DLOCKI_REPLY_MAX + 4096] = "$900000\r\n";
+    memset(beginning + strlen(beginning), '\n', sizeof beginning - 16);
 
     (void)begin(NULL, PONGS, PONGS);
     silence_the_replica();
-    several_answer(HOME, REQUEST_NODES, reply);
-    expect(true);
+    several_answer(HOME, REQUEST_NODES, beginning);
+    struct call *call = ask_for(0, ONCE);
+    run(10 * SETTLE);
+    assert_int_equal(several_seen(HOME, REQUEST_NODES), 1);
     assert_int_equal(several_seen(HOME, ASK), 1);
+    assert_int_equal(call->told, 0);
     servers_end();
 }
 

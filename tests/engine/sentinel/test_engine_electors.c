@@ -131,6 +131,20 @@ TEST(half_of_the_sentinels_must_have_heard_since_the_miss)
     }
 }
 
+TEST(a_sentinel_that_has_died_is_no_doubter)
+{
+    dlock_factory *factory = begin_with(NULL);
+    watches[0].quorum = watches[1].quorum = watches[2].quorum = 1;
+    assert_true(gets_lock(factory, &try_once));
+
+    sentinel(2)->now_errno = ECONNREFUSED;
+    world_cut(&the_world, ON_SENTINEL, NULL);
+    crowd_run(&the_crowd, 3000);
+    silence_the_replica();
+    assert_true(gets_lock(factory, &try_once));
+    end();
+}
+
 TEST(a_replica_that_was_gone_before_costs_no_time_but_needs_a_recent_word)
 {
     for (int is_recent = 0; is_recent < 2; is_recent++) {
