@@ -286,7 +286,9 @@ static void print_faults(const struct outcome *outcome)
     }
     for (int kind = 0; kind < FINDING_COUNT; kind++) {
         if (is_violation(outcome, kind) && verdict->found[kind] > 0) {
-            printf("    BAD: %" PRIu64 "  %s\n", verdict->found[kind], finding_means(kind));
+            printf("    BAD: %" PRIu64 "  %s; first at %.1f of %.1f s\n", verdict->found[kind],
+                   finding_means(kind), seconds(verdict->examples[kind][0].from - verdict->began),
+                   seconds(verdict->lasted));
         }
     }
     if (outcome->idleness.too_long > 0) {
