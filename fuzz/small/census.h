@@ -68,7 +68,7 @@ static inline bool census_line_add(dlocki_census *want, struct fuzz_input line, 
     const int64_t offset = expected_number(census_value(line, "offset="), PLAIN_EXACT);
     const int64_t lag_s = expected_number(census_value(line, "lag="), INT32_MAX);
     if (!census_is_name(state, "online")) {
-        return state.left > 0;
+        return state.left > 0 || line.left == 0;
     }
 
     census_add(want, offset, lag_s, written);

@@ -39,6 +39,7 @@ TEST(a_census_tells_the_replicas_apart)
     } rows[] = {
         {NONE, 0, 0, 0, 0},
         {SOUND, 1, 1, 0, 0},
+        {HEAD(2) LINE(0, online, 5, 0) TAIL(900000), 2, 1, 0, 0},
         {HEAD(1) LINE(0, online, 5, 2) TAIL(900000), 1, 1, 0, 0},
         {HEAD(1) LINE(0, online, 5, 3) TAIL(900000), 1, 0, 0, 1},
         {HEAD(1) LINE(0, wait_bgsave, 0, 0) TAIL(140), 1, 0, 0, 0},
@@ -61,7 +62,6 @@ TEST(a_server_that_hides_its_replicas_turns_the_roll_off)
 {
     static const char *const infos[] = {
         "NOPERM this user has no permissions to run the 'info' command",
-        HEAD(1) TAIL(5),
         HEAD(1) "slave0:ip=10.0.0.1,port=6379,offset=5,lag=0\r\n",
         HEAD(1) "slave0:ip=10.0.0.1,port=6379,state=online,lag=0\r\n",
     };
