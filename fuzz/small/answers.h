@@ -46,8 +46,8 @@ static inline struct answer answer_give(dlocki_sentinel *sentinel)
     struct draft draft = {0};
     draft_add(&draft, "*10\r\n$4\r\nname\r\n$4\r\nmain\r\n$5\r\nrunid\r\n");
     plain_bulk(&draft, answer.run_id);
-    answer.down_after_ms = answer_number(&draft, "down-after-milliseconds", INT32_MAX);
-    answer.replicas = answer_number(&draft, "num-slaves", INT32_MAX);
+    answer.down_after_ms = answer_number(&draft, "down-after-milliseconds", PLAIN_EXACT);
+    answer.replicas = answer_number(&draft, "num-slaves", PLAIN_EXACT);
     answer.others = answer_number(&draft, "num-other-sentinels", INT16_MAX);
     const dlocki_flight flight = {.kind = DLOCKI_COMMAND_EPOCH, .copy = &sentinel->text};
     DRAFT_CHECK(&draft, sentinel_hear(sentinel, &draft, flight));
@@ -82,8 +82,8 @@ static inline void answers_numbers_check(const dlock_factory *factory, const str
 
     const dlocki_tool_sentinel_count got = dlocki_tool_count_sentinels(factory);
     FUZZ_CHECK(got.reached == __builtin_popcount(reached) && got.known == known);
-    FUZZ_CHECK(dlocki_tool_down_after_ms(factory) == down_after_ms);
-    FUZZ_CHECK(dlocki_tool_known_replicas(factory) == replicas);
+    FUZZ_CHECK(dlocki_tool_down_after_ms(factory) == dlocki_least(down_after_ms, INT32_MAX));
+    FUZZ_CHECK(dlocki_tool_known_replicas(factory) == dlocki_least(replicas, INT32_MAX));
 }
 
 /* Each vote is compared with the first. Only two whole run ids prove that masters differ. */

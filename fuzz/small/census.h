@@ -3,6 +3,7 @@
 #ifndef FUZZ_SMALL_CENSUS_H
 #define FUZZ_SMALL_CENSUS_H
 
+#define DLOCKI_TOOL
 #include "fuzz/small/info.h"
 
 enum { CENSUS_LAG_S = 2, CENSUS_YOUNG_BYTES = 65536 };
@@ -155,12 +156,31 @@ static inline void census_peers_check(const char *text)
     FUZZ_CHECK(strcmp(got.text, want.text) == 0);
 }
 
+/* The command's copy of a sentinel's list has one line for each value, in a buffer of any size. */
+static inline void census_lines_check(const char *text)
+{
+    struct fuzz_input rest = plain_input(text);
+    const struct fuzz_input line = fuzz_until(&rest, '\n');
+    const int kept = line.left < DLOCKI_PART_MAX ? (int)line.left : DLOCKI_PART_MAX;
+    struct draft want = {0};
+    draft_add(&want, "%.*s\n%.*s\n", kept, text, kept, text);
+
+    const size_t size = 1 + strlen(text) * 7 % (want.length + 2);
+    dlocki_text copy = {.bytes = fuzz_copy("", 0, size), .size = size};
+    dlocki_lines_sift(&copy, dlocki_part_of(text));
+    dlocki_lines_sift(&copy, dlocki_part_of(text));
+    FUZZ_CHECK(copy.length == (want.length < size ? want.length : size - 1));
+    FUZZ_CHECK(strlen(copy.bytes) == copy.length && plain_begins(want.text, copy.bytes));
+    free(copy.bytes);
+}
+
 static inline void census_try(const char *text)
 {
     census_info_check(text);
     census_nodes_check(text);
     census_time_check(text);
     census_peers_check(text);
+    census_lines_check(text);
 }
 
 #endif /* FUZZ_SMALL_CENSUS_H */

@@ -193,6 +193,7 @@ enum { MASTERS_MANY = 250, MASTERS_TEXT = 1 << 17, MASTERS_LONG = 1 << 16 };
 struct masters {
     int missed_ms;
     int all;
+    int reachable;
     int unsuspecting;
     int heard;
     size_t length;
@@ -213,7 +214,8 @@ static inline void masters_line_write(struct masters *masters, const char *flags
 /* Adds a master, and two nodes without a vote that have just replied. */
 static inline void masters_draw(struct masters *masters)
 {
-    const int64_t owed_ms = DICE_NUMBER(-1, -1, ELECTORS_PONG_MS, ELECTORS_PONG_MS + 1, 60000);
+    const int64_t owed_ms = DICE_NUMBER(-1, -1, ELECTORS_PONG_MS, ELECTORS_PONG_MS + 1,
+                                        ELECTORS_HEARD_MS, ELECTORS_HEARD_MS + 1);
     const int64_t age_ms = DICE_NUMBER(-1, 0, masters->missed_ms, masters->missed_ms + 1, 90000);
     const char *slots = DICE_WORD(" 5", " 0-99 200-299");
     masters_line_write(masters, DICE_WORD("master", "master,fail?"),
@@ -223,6 +225,7 @@ static inline void masters_draw(struct masters *masters)
     masters_line_write(masters, "master", 0, MASTERS_CLOCK, "");
 
     masters->all++;
+    masters->reachable += owed_ms <= ELECTORS_HEARD_MS;
     masters->unsuspecting += owed_ms <= ELECTORS_PONG_MS;
     masters->heard += owed_ms <= ELECTORS_PONG_MS && age_ms <= masters->missed_ms;
 }
@@ -250,7 +253,7 @@ static inline bool masters_reply(dlocki_node *node, const struct masters *master
 
 static inline void electors_masters_case(void)
 {
-    struct masters masters = {.all = 1, .unsuspecting = 1, .heard = 1};
+    struct masters masters = {.all = 1, .reachable = 1, .unsuspecting = 1, .heard = 1};
     masters.missed_ms = (int)DICE_NUMBER(0, 300, 60000);
     const int others = dice_one_in(32) ? MASTERS_MANY : dice(6);
     masters_line_write(&masters, "myself,master", 0, 0, " 100-199 [7->-a]");
@@ -267,7 +270,10 @@ static inline void electors_masters_case(void)
 
     const bool cannot_tell = masters_reply(node, &masters);
     const int support = may_be_cut ? masters.heard : masters.unsuspecting;
-    FUZZ_CHECK(electors_have_vouched(node) == (cannot_tell || support >= (masters.all + 1) / 2));
+    const int half = (masters.all + 1) / 2;
+    const bool is_cut_off = !cannot_tell && masters.reachable < half;
+    FUZZ_CHECK(electors_have_vouched(node) == (cannot_tell || support >= half));
+    FUZZ_CHECK((node->acks->roll.rejoin_at > ELECTORS_NOW) == is_cut_off);
     dlock_close(factory);
 }
 

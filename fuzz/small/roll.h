@@ -6,7 +6,7 @@
 #include "fuzz/small/census.h"
 
 enum { ROLL_EVENTS = 40, ROLL_REPLICAS = 3 };
-enum { ROLL_WORD_MS = 1000, ROLL_CENSUS_MS = 5000, ROLL_BACKOFF_MS = 16000 };
+enum { ROLL_WORD_MS = 1000, ROLL_CENSUS_MS = 5000, ROLL_REJOIN_MS = 5000, ROLL_BACKOFF_MS = 16000 };
 
 struct roll_model {
     dlocki_roll roll;
@@ -16,6 +16,7 @@ struct roll_model {
     int proven;             /* they have confirmed the last WAIT, and are still there    */
     bool may_be_cut;        /* a replica is silent, or has failed since the last census  */
     int64_t word_until;     /* at the latest                                             */
+    int64_t rejoin_at;      /* no word counts earlier, because the master was cut off    */
     int64_t short_at;       /* when a WAIT last fell short                               */
 };
 
@@ -104,11 +105,19 @@ static inline void roll_confirm(struct roll_model *model)
 
 static inline void roll_hear(struct roll_model *model)
 {
-    const int word =
+    const int usual =
         (int)DICE_NUMBER(DLOCKI_WORD_NONE, DLOCKI_WORD_UNSUSPECTING, DLOCKI_WORD_HEARD);
+    const int word = dice_one_in(8) ? DLOCKI_WORD_CUT : usual;
     const bool has_heard = word == DLOCKI_WORD_HEARD;
     const int named = dice(ROLL_REPLICAS + 1);
     dlocki_roll_hear(&model->roll, word, named, model->now);
+
+    if (word == DLOCKI_WORD_CUT) {
+        model->rejoin_at = model->now + ROLL_REJOIN_MS;
+    }
+    if (model->now < model->rejoin_at) {
+        return;
+    }
 
     if (has_heard) {
         model->known = (int)dlocki_most(model->census.listed, named);
