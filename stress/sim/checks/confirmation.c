@@ -9,7 +9,9 @@
  *   that was made after the partition began;
  * - in a cluster, one from the first half node timeout plus 1.5 s of such a partition;
  * - with Sentinel, one from between the end of a partition and the announcement of a failover that
- *   had already begun. This one is a violation with --strict.
+ *   had already begun, unless its leader had told the client of it;
+ * - in a cluster, one from between the end of a partition and the demotion of the old master,
+ *   unless the connection has seen that partition in the last 5 s.
  *
  * In all lives, a missing replica may delay a write by one WAIT and by the wait for the electors.
  * That excuses no loss of a renewed lock whose lease outlasts this delay, unless a fault also keeps
@@ -20,6 +22,7 @@
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/faults/one_fault.h"
 #include "stress/sim/faults/slew.h"
+#include "stress/sim/world/electors.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/net.h"
 #include "stress/sim/world/quorum.h"
@@ -31,6 +34,9 @@ enum {
     ASKS_US = 250000,   /* between two questions to the electors */
     PATIENCE_US = 1750000,   /* a write waits this long for the electors */
     ANNOUNCES_US = 1200000,   /* from a promotion until all sentinels have announced it */
+    VETO_US = 2000000,   /* a leader's reply outweighs the other sentinels for this time */
+    CUT_US = 2000000,   /* a connection that sees pongs so long overdue */
+    REJOIN_US = 5000000,   /* takes no word for this time */
     SENTINEL_WINDOW_US = 3000000,
     CLUSTER_WINDOW_US = 1500000   /* and half of the node timeout */
 };
@@ -84,8 +90,9 @@ static bool has_windows(const struct world *world)
 {
     const struct partition *partition = &world->one_fault.partition;
     const bool heals_in_failover = partition->length_us < partition->promotes_us + ANNOUNCES_US;
-    return world->one_fault.fault == FAULT_RESET_PARTITION ||
-           (world->fleet.stands && heals_in_failover);
+    const bool heals_badly = world->cluster.stands || heals_in_failover;
+    const int fault = world->one_fault.fault;
+    return fault == FAULT_RESET_PARTITION || (fault == FAULT_PARTITION && heals_badly);
 }
 
 bool loses_no_write(const struct client *client)
@@ -214,14 +221,52 @@ static bool is_in_reset_window(const struct client *client)
     return age_us <= world->electors.node_timeout_us / 2 + CLUSTER_WINDOW_US;
 }
 
-/* Sentinels finish a failover even if they hear from the master again, and vouch for it meanwhile. */
-static bool is_in_late_failover(const struct world *world)
+/* Sentinels finish a failover even if they hear from the master again. Only their leader shows that
+ * failover, so the others may vouch before it replies. */
+static bool is_in_late_failover(const struct client *client)
 {
+    const struct world *world = client->world;
     const struct partition *partition = &world->one_fault.partition;
     const bool is_under_way =
         world->fleet.switches_at < NEVER || world->now <= partition->announced_by;
-    return world->fleet.stands && is_under_way && world->now >= partition->heals_at &&
-           !world->is_strict;
+    const bool knows_of_it =
+        client->saw_leader_at > 0 && world->now < client->saw_leader_at + VETO_US - SLACK_US;
+    return world->fleet.stands && is_under_way && world->now >= partition->heals_at && !knows_of_it;
+}
+
+void confirmation_note_command(struct world *world, struct socket *socket,
+                               const struct request *request)
+{
+    const bool asks_masters = word_is(request, 0, "CLUSTER") && word_is(request, 1, "NODES");
+    if (world->cluster.stands && asks_masters &&
+        electors_owe_pongs(world, socket->host, CUT_US + SLACK_US)) {
+        socket->saw_cut_at = world->now;
+    }
+}
+
+/* After a partition, the other masters answer the old one before it learns that it is replaced. */
+static bool is_in_rejoin(const struct client *client)
+{
+    const struct world *world = client->world;
+    const struct partition *partition = &world->one_fault.partition;
+    if (!world->cluster.stands || world->now < partition->heals_at ||
+        world->now > partition->announced_by + longest_trip_us(world)) {
+        return false;
+    }
+
+    for (int i = 0; i < world->socket_count; i++) {
+        const struct socket *socket = &world->sockets[i];
+        if (socket->open && socket->client == client->number && socket->saw_cut_at > 0 &&
+            world->now < socket->saw_cut_at + REJOIN_US - SLACK_US) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_in_window(const struct client *client)
+{
+    return is_in_reset_window(client) || is_in_late_failover(client) || is_in_rejoin(client);
 }
 
 void confirmation_note_belief(struct hand *hand)
@@ -235,7 +280,7 @@ void confirmation_note_belief(struct hand *hand)
     }
 
     const bool fails_open = hand->doing == ASKING && hand->options.fail_open;
-    if (fails_open || is_in_reset_window(hand->client) || is_in_late_failover(world)) {
+    if (fails_open || is_in_window(hand->client)) {
         hand->unconfirmed_until = safe_until;
     }
 

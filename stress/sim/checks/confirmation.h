@@ -25,6 +25,10 @@ void confirmation_watch(struct world *world);
 /* Can the hand renew its lock in time, even if it has to wait for the electors? */
 bool outlasts_confirmation(const struct hand *hand);
 
+/* A server has executed a command. */
+void confirmation_note_command(struct world *world, struct socket *socket,
+                               const struct request *request);
+
 /* The hand's lock is valid. */
 void confirmation_note_belief(struct hand *hand);
 

@@ -20,7 +20,8 @@ static bool is_target(struct world *world, const struct hand *hand)
 void release_cut_aim(const struct hand *hand)
 {
     struct world *world = hand->client->world;
-    bool may_cut = tests_releases(world) && world->is_allowed[FAULT_CUT] && !world->calm;
+    bool may_cut = tests_releases(world) && world->is_allowed[FAULT_CUT] && !world->calm &&
+                   !world->one_fault.stands;
     if (!may_cut || !is_target(world, hand)) {
         return;
     }

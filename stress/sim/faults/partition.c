@@ -80,6 +80,7 @@ int64_t partition_plan(struct world *world, int64_t lease_us)
     draw_sides(world, partition);
     partition->resets =
         is_crash(world) ? one_in(world, 2) : world->one_fault.fault == FAULT_RESET_PARTITION;
+    partition->stays_up = world->cluster.stands && one_in(world, 2);
     partition->promotes_us = draw_promotion_us(world);
     partition->length_us = draw_length_us(world, partition->promotes_us, lease_us);
     return UNSENT_US + most(partition->length_us, partition->promotes_us) + DEMOTES_US + SECOND;
@@ -245,6 +246,12 @@ void partition_note_promotion(struct world *world, int64_t known_at)
     hinder(world, ALL, ALL, healed_at + HELLO_US);
 }
 
+/* The other masters may answer the old master's pings before they tell it of the failover. */
+static int64_t draw_update_us(struct world *world)
+{
+    return is_crash(world) || one_in(world, 4) ? 0 : pick(world, SECOND);
+}
+
 /* A fleet's sentinels take the later steps themselves. */
 int64_t partition_next(const struct world *world)
 {
@@ -255,7 +262,7 @@ int64_t partition_next(const struct world *world)
     case PARTITION_CUT:
         return partition->began_at + partition->promotes_us;
     case PARTITION_PROMOTED:
-        return partition->heals_at;
+        return partition->announced_by;
     default:
         return NEVER;
     }
@@ -268,6 +275,8 @@ void partition_run(struct world *world)
         cut(world);
     } else if (partition->stage == PARTITION_CUT) {
         partition->stage = PARTITION_PROMOTED;
+        partition->announced_by = partition->heals_at + draw_update_us(world);
+        hinder(world, ALL, ALL, partition->announced_by + SECOND);
         world->counts->confirmations.failovers++;
         cluster_split(world);
     } else {

@@ -87,6 +87,16 @@ static void nodes_show(struct world *world, const struct socket *socket)
     }
 }
 
+/* A master that has lost the majority rejects keys until well after the partition has healed. */
+static bool has_timed_out(const struct world *world, const struct socket *socket)
+{
+    const struct partition *partition = &world->one_fault.partition;
+    const int64_t notices_us = world->electors.period_us + world->electors.node_timeout_us;
+    bool had_timed_out = socket->server == OLD_MASTER && world->now >= partition->heals_at &&
+                         partition->length_us > notices_us;
+    return !partition->stays_up && (had_timed_out || electors_are_lost(world, socket->host));
+}
+
 void cluster_show(struct world *world, const struct socket *socket)
 {
     struct cluster *cluster = &world->cluster;
@@ -104,7 +114,7 @@ void cluster_show(struct world *world, const struct socket *socket)
             owner != slot->target ? master_seen(cluster, socket, slot->target) : NULL};
     }
 
-    bool is_down = world->now < cluster->down_until || electors_are_lost(world, socket->host);
+    bool is_down = world->now < cluster->down_until || has_timed_out(world, socket);
     cluster->view =
         (struct model_cluster){cluster->seen, NODES, cluster->ranges, SHARDS + LOCKS, is_down};
     model_switches(world->servers[socket->server].model)->cluster = &cluster->view;
@@ -233,6 +243,14 @@ void cluster_reunite(struct world *world)
 {
     tell(world, "node0 is a replica now");
     world->cluster.is_split = false;
+    for (int i = 0; i < world->socket_count; i++) {
+        struct socket *socket = &world->sockets[i];
+        if (socket->server == OLD_MASTER && socket->served && !socket->is_inbox) {
+            socket->server = 0;
+            socket->model.machine = MODEL_REPLICA;
+            socket->looked = 0;   /* a WAIT ends */
+        }
+    }
     server_retire_old(world);
     copy_join(&world->cluster.copies[0], world->now + pick(world, SECOND));
 }

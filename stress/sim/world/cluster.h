@@ -20,7 +20,7 @@ void cluster_swap_roles(struct world *world, int shard);
 /* The replica of shard 0 takes over with the writes that it has, and node 0 does not know that. */
 void cluster_split(struct world *world);
 
-/* Node 0 learns that it is a replica. */
+/* Node 0 learns that it is a replica. Its connections stay open, except those of subscribers. */
 void cluster_reunite(struct world *world);
 
 /* Restarts a replica. False: not now. */

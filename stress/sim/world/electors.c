@@ -123,19 +123,25 @@ void electors_show_sentinel(struct world *world, const struct socket *socket)
 
 /* ---------------------------------------------------------------------------------------- nodes */
 
-static bool suspects(const struct world *world, int from, int to)
+static bool owes_pong(const struct world *world, int from, int to, int64_t for_us)
 {
     const struct pulse *pulse = &world->electors.pulses[from][to];
-    return pulse->is_silent && world->now - pulse->due_at > world->electors.node_timeout_us;
+    return pulse->is_silent && world->now - pulse->due_at > for_us;
+}
+
+bool electors_owe_pongs(const struct world *world, int node, int64_t for_us)
+{
+    int owing = 0;
+    for (int shard = 0; shard < SHARDS; shard++) {
+        int master = world->cluster.masters[shard];
+        owing += shard != node % SHARDS && owes_pong(world, node, master, for_us);
+    }
+    return 2 * owing > SHARDS;
 }
 
 bool electors_are_lost(const struct world *world, int node)
 {
-    int suspected = 0;
-    for (int shard = 0; shard < SHARDS; shard++) {
-        suspected += shard != node % SHARDS && suspects(world, node, world->cluster.masters[shard]);
-    }
-    return 2 * suspected > SHARDS;
+    return electors_owe_pongs(world, node, world->electors.node_timeout_us);
 }
 
 static struct model_link link_of(const struct world *world, const struct socket *socket, int to)
@@ -146,7 +152,7 @@ static struct model_link link_of(const struct world *world, const struct socket 
     const bool is_dead = world->now < node->dead_until;
     const bool is_reset = world->one_fault.partition.resets &&
                           world->now < partition_separates_until(world, socket->host, to);
-    const bool is_suspected = suspects(world, socket->host, to);
+    const bool is_suspected = owes_pong(world, socket->host, to, world->electors.node_timeout_us);
     return (struct model_link){.ping_sent_ms =
                                    pulse->is_silent ? server_clock(server, pulse->due_at) / MS : 0,
                                .pong_received_ms = server_clock(server, pulse->heard_at) / MS,

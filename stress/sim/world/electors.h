@@ -13,7 +13,10 @@ void electors_listen(struct world *world);
 void electors_show_sentinel(struct world *world, const struct socket *socket);
 void electors_show_node(struct world *world, const struct socket *socket);
 
-/* Does this node of a cluster suspect so many masters that it rejects all keys? */
+/* Have most masters of a cluster owed this node a pong for longer than that? */
+bool electors_owe_pongs(const struct world *world, int node, int64_t for_us);
+
+/* The same for the node timeout, after which a node rejects all keys. */
 bool electors_are_lost(const struct world *world, int node);
 
 #endif /* SIM_ELECTORS_H */

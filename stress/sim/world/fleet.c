@@ -90,12 +90,14 @@ void fleet_replied(struct world *world, struct socket *socket, const struct requ
     if (socket->lacks_address) {
         socket->epoch = sentinel->master.epoch;
         socket->warnings.has_given_flags = true;
+        socket->shows_leader =
+            model_switches(world->servers[socket->server].model)->failover_state != NULL;
     } else if (word_is(request, 1, "GET-MASTER-ADDR-BY-NAME")) {
         /* After an error or nil the client hangs up, and parses nothing that follows. */
         socket->discredited = socket->discredited || strncmp(reply, "*2", 2) != 0;
-        news_send(socket,
-                  (struct news){sentinel->names, -1,
-                                .epoch = (int)least(socket->epoch, sentinel->master.epoch)});
+        news_send(socket, (struct news){sentinel->names, -1,
+                                        .epoch = (int)least(socket->epoch, sentinel->master.epoch),
+                                        .leads = socket->shows_leader});
     }
 }
 
