@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct entry {
+struct candidate {
     struct replica replica;
     long priority;   /* -1 = not given */
     bool is_working;
@@ -22,7 +22,7 @@ static struct value next_line(const char **text)
     return line;
 }
 
-static void read_field(struct entry *entry, const char *name, struct value value)
+static void read_candidate_field(struct candidate *entry, const char *name, struct value value)
 {
     if (strcmp(name, "ip") == 0) {
         entry->replica.host = value;
@@ -39,22 +39,22 @@ static void read_field(struct entry *entry, const char *name, struct value value
 }
 
 /* Each entry begins with the field "name". False: there is no more. */
-static bool next_entry(const char **text, struct entry *entry)
+static bool next_candidate(const char **text, struct candidate *entry)
 {
-    *entry = (struct entry){.priority = -1};
+    *entry = (struct candidate){.priority = -1};
     if (**text == '\0') {
         return false;
     }
 
     do {
         struct value name = next_line(text);
-        read_field(entry, name.text, next_line(text));
+        read_candidate_field(entry, name.text, next_line(text));
     } while (**text != '\0' && strncmp(*text, "name\n", strlen("name\n")) != 0);
     return true;
 }
 
 /* Until a sentinel has read a replica's INFO, it shows no run id and the default priority. */
-static bool is_eligible(const struct entry *entry)
+static bool is_eligible(const struct candidate *entry)
 {
     return entry->has_run_id && entry->is_working && entry->priority > 0;
 }
@@ -62,17 +62,17 @@ static bool is_eligible(const struct entry *entry)
 /* Sentinel chooses the lowest priority above 0. Among equals, it may choose any. */
 void read_candidates(struct report *report, const char *reply)
 {
-    struct entry entry;
+    struct candidate entry;
     long best = LONG_MAX;
     size_t count = 0;
-    for (const char *text = reply; next_entry(&text, &entry); count++) {
+    for (const char *text = reply; next_candidate(&text, &entry); count++) {
         best = is_eligible(&entry) && entry.priority < best ? entry.priority : best;
     }
 
     free(report->candidates);
     report->candidates = allocated(calloc(count + 1, sizeof *report->candidates));
     report->candidate_count = 0;
-    for (const char *text = reply; next_entry(&text, &entry);) {
+    for (const char *text = reply; next_candidate(&text, &entry);) {
         entry.replica.can_take_over = is_eligible(&entry);
         entry.replica.is_reserve = is_eligible(&entry) && entry.priority > best;
         entry.replica.is_backup = entry.priority == 0;
