@@ -114,6 +114,7 @@ static int world_clock_gettime(clockid_t clock, struct timespec *now)
 #include "cli/base/url_text.c"
 #include "cli/base/words.c"
 #include "cli/doctor/doctor_absent.c"
+#include "cli/doctor/doctor_candidates.c"
 #include "cli/doctor/doctor_failover.c"
 #include "cli/doctor/doctor_nodes.c"
 #include "cli/doctor/doctor_replicas.c"
