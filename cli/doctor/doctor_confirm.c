@@ -57,20 +57,21 @@ static bool has_field(const struct value *line, const char *name)
 
 /* --- what keeps locks from being confirmed */
 
-static bool describes_each_replica(const struct server *server)
+/* A backup that has got its copy has no line. The library only counts it as missing. */
+static bool has_readable_lines(const struct server *server)
 {
-    int described = 0;
     struct value line;
     for (int i = 0; server_replica_line(server, i, &line); i++) {
-        described +=
-            has_field(&line, "state") && has_field(&line, "offset") && has_field(&line, "lag");
+        if (!has_field(&line, "state") || !has_field(&line, "offset") || !has_field(&line, "lag")) {
+            return false;
+        }
     }
-    return described >= server_number(server, "connected_slaves");
+    return true;
 }
 
 static const char *obstacle_to_waiting(const struct report *report)
 {
-    if (!describes_each_replica(&report->server)) {
+    if (!has_readable_lines(&report->server)) {
         return "INFO does not show the state of each replica, so no lock waits for them";
     }
 

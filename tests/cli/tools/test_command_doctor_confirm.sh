@@ -115,6 +115,8 @@ check 'a server lacks WAIT: a warning, and no right is blamed' \
     eval 'warns "replicas .*WAIT fails" && ! says +wait'
 doctor_rewriting ,lag= ,any=
 check "INFO hides a replica's lag: no lock waits" warns 'replicas .*INFO does not show the state'
+doctor_rewriting slave0: other0:
+check 'INFO has no line for a replica: locks still wait' finds ok replicas
 
 # --- the sentinels
 
