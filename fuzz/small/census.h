@@ -67,12 +67,15 @@ static inline bool census_line_add(dlocki_census *want, struct fuzz_input line, 
 {
     const struct fuzz_input state = census_value(line, "state=");
     const int64_t offset = expected_number(census_value(line, "offset="), PLAIN_EXACT);
-    const int64_t lag_s = expected_number(census_value(line, "lag="), INT32_MAX);
+    const struct fuzz_input lag = census_value(line, "lag=");
+    const size_t sign = lag.left > 0 && lag.at[0] == '-';
+    const int64_t lag_s =
+        expected_number((struct fuzz_input){lag.at + sign, lag.left - sign}, INT32_MAX);
     if (!census_is_name(state, "online")) {
         return state.left > 0 || line.left == 0;
     }
 
-    census_add(want, offset, lag_s, written);
+    census_add(want, offset, sign ? 0 : lag_s, written);
     return offset >= 0 && lag_s >= 0;
 }
 

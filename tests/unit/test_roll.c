@@ -40,6 +40,8 @@ TEST(a_census_tells_the_replicas_apart)
         {NONE, 0, 0, 0, 0},
         {SOUND, 1, 1, 0, 0},
         {HEAD(2) LINE(0, online, 5, 0) TAIL(900000), 2, 1, 0, 0},
+        {HEAD(1) LINE(0, online, 5, -1) TAIL(900000), 1, 1, 0, 0},
+        {HEAD(1) LINE(0, online, 5, -9) TAIL(900000), 1, 1, 0, 0},
         {HEAD(1) LINE(0, online, 5, 2) TAIL(900000), 1, 1, 0, 0},
         {HEAD(1) LINE(0, online, 5, 3) TAIL(900000), 1, 0, 0, 1},
         {HEAD(1) LINE(0, wait_bgsave, 0, 0) TAIL(140), 1, 0, 0, 0},
@@ -162,6 +164,11 @@ TEST(a_replica_that_has_returned_during_a_rest_is_trusted)
     count(&roll, SOUND, 1, NOW + 60000);
     dlocki_roll_confirm(&roll, 0, NOW + 60250);
     assert_int_equal(roll.missed_at, NOW + 60250);
+
+    roll = (dlocki_roll)DLOCK_INIT;
+    count(&roll, NONE, 1, NOW);
+    count(&roll, SILENT, 1, NOW + 60000);
+    assert_int_equal(roll.missed_at, NOW + 55000);
 }
 
 TEST(a_replica_that_may_be_loading_is_only_on_trial)

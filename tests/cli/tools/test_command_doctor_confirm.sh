@@ -252,6 +252,8 @@ target="redis+cluster://locker:password@${master#redis://}?db=0"
 doctor
 check 'a cluster with the documented user: status 0' \
     eval 'finds ok replicas && finds "[a-z]*" "replica cost" && keeps_status_0'
+doctor replicas_timeout_ms=5000
+check 'a cluster with replicas_timeout_ms: status 0' keeps_status_0
 allow "$replica" locker '-cluster|nodes' && doctor
 check "a cluster's replica denies CLUSTER NODES: a warning" \
     eval 'on_replica "$replica" warning rights "allow +cluster|nodes" && is "$status" 1'

@@ -125,6 +125,7 @@ TEST(half_of_the_sentinels_must_have_heard_since_the_miss)
             watches[i].quorum = rows[row].quorum;
             sentinel(i)->now_errno = rows[row].silent_ms[i] == DOWN ? ECONNREFUSED : 0;
         }
+        peers[0].silent_ms = peers[1].silent_ms = DEAF;
         silence_the_replica();
         assert_int_equal(gets_lock(factory, &try_once), rows[row].counts);
         end();
@@ -182,6 +183,84 @@ TEST(sentinels_beyond_the_url_count_if_a_voucher_hears_them)
         assert_int_equal(gets_lock(factory, &try_once), rows[row].counts);
         end();
     }
+}
+
+TEST(a_url_need_not_reach_each_sentinel_exactly_once)
+{
+    for (int is_cut = 0; is_cut < 2; is_cut++) {
+        dlock_factory *factory = begin_with(is_cut ? "redis+sentinel://s0,s1,s2,s9/led" : NULL);
+        sentinel(1)->now_errno = is_cut ? 0 : ECONNREFUSED;   /* or it is s0 again */
+        sentinel(2)->now_errno = ECONNREFUSED;
+        peers[0].silent_ms = peers[1].silent_ms = is_cut ? DEAF : HEARS;
+        silence_the_replica();
+        assert_int_equal(gets_lock(factory, &try_once), !is_cut);
+        end();
+    }
+}
+
+TEST(a_lease_that_ends_before_any_failover_needs_no_word)
+{
+    dlock_factory *factory = begin_with(NULL);
+    for (int i = 0; i < SENTINELS; i++) {
+        watches[i].silent_ms = FADES;
+        of_sentinel(i)->down_after = i == 1 ? "8000" : "30000";
+    }
+    silence_the_replica();
+    struct call *longer = crowd_acquire(&the_crowd, 1, "long", &(dlock_options){.expiry_ms = 6900});
+    struct call *shorter = crowd_acquire(&the_crowd, 1, "k", &(dlock_options){.expiry_ms = 5900});
+    crowd_run(&the_crowd, SETTLE);
+    assert_true(shorter->answer);
+    assert_int_equal(longer->told, 0);
+    assert_true(dlock_extend(&shorter->lock, 0) && longer->told == 0);
+    crowd_release(shorter);
+
+    dlock_lock lock = DLOCK_INIT;
+    assert_true(dlock_acquire(factory, &lock, "job", &(dlock_options){.expiry_ms = 4000}));
+    partition();
+    assert_false(dlock_once_finish(&lock, "id", 1000));
+    assert_false(gets_lock(factory, &(dlock_options){.expiry_ms = 5900}));
+    world_flush(&the_world);
+    dlock_forget(&lock);
+    end();
+}
+
+TEST(the_sentinels_tell_of_a_replica_that_was_cut_off_during_a_rest)
+{
+    dlock_factory *factory = begin_with(NULL);
+    for (int i = 0; i < SENTINELS; i++) {
+        replication.count = watches[i].replicas = 0;
+    }
+    assert_true(gets_lock(factory, &try_once));
+
+    crowd_run(&the_crowd, 20000);
+    watches[0].replicas = 1;
+    partition();
+    (void)gets_lock(factory, &try_once);
+    assert_false(gets_lock(factory, &try_once));
+    end();
+}
+
+TEST(a_waiter_whose_time_ends_in_the_confirmation_has_timed_out)
+{
+    (void)begin_with(NULL);
+    ghost_hold(&the_world, "k", 60000);
+    struct call *waiter =
+        crowd_acquire(&the_crowd, 1, "k", &(dlock_options){.expiry_ms = 9000, .wait_ms = 500});
+    crowd_run(&the_crowd, SETTLE);
+    partition();
+    ghost_release(&the_world);
+    crowd_finish(&the_crowd, waiter);
+    assert_code(&waiter->lock, DLOCK_TIMEOUT);
+    end();
+}
+
+TEST(the_url_of_a_set_up_serves_one_of_its_servers_too)
+{
+    (void)begin_with("redis+sentinel://s0/led?replicas_timeout_ms=10");
+    crowd_join(&the_crowd, &fake_kernel, &(dlock_config){.host = "host0"});
+    assert_true(gets_lock(the_crowd.factories[2], &try_once));
+    assert_int_equal(world_seen(&the_world, WAIT), 0);
+    end();
 }
 
 TEST(a_passing_error_is_no_denial)

@@ -218,6 +218,7 @@ struct model_switches {
     const char *master_id;          /* a sentinel has seen this run id; NULL = none,        */
     int master_seen_ms;             /* this long ago,                                       */
     bool master_lost;               /* and is not connected to that master now              */
+    const char *down_after;         /* its down-after-milliseconds; NULL = omitted          */
     const char *failover_state;     /* NULL, unless this sentinel leads a failover,         */
     const char *failover_flags;     /* and the master's flags meanwhile                     */
     const char *other_sentinels;    /* how many this sentinel knows; NULL = it does not say */

@@ -136,6 +136,7 @@ static void run_master(struct call *call)
         {"flags", switches->failover_state != NULL ? switches->failover_flags : flags},
         {"failover-state", switches->failover_state},
         {"last-ok-ping-reply", tells_silence ? as_text(watch->silent_ms, texts[1]) : NULL},
+        {"down-after-milliseconds", switches->down_after},
         {"info-refresh", as_text(switches->master_seen_ms, texts[2])},
         {"config-epoch", as_text(master->epoch, texts[3])},
         {"num-slaves", watch != NULL ? as_text(watch->replicas, texts[4]) : NULL},
