@@ -213,16 +213,16 @@ static void warn_of_cost(struct report *report, struct cost cost, struct value s
     if (cost.times_out || cost.us >= report->replicas_timeout_ms * 1000) {
         say(report, LEVEL_ADVICE, "replica cost",
             "%s does not confirm a lock within %lld ms (replicas_timeout_ms), so it counts as "
-            "missing, and a failover to it can lose locks: move it closer, or give it "
-            "replica-priority 0",
+            "missing, and if it can take over, a failover can lose locks: check its load and its "
+            "distance",
             slowest.text, (long long)report->replicas_timeout_ms);
         return;
     }
 
     say(report, cost.us > SLOW_MS * INT64_C(1000) ? LEVEL_WARNING : LEVEL_ADVICE, "replica cost",
         "each acquire and renewal waits %.0f ms for %s, so a key can be acquired at most %.0f "
-        "times a second: move that replica closer, or give it replica-priority 0 and set "
-        "replicas_timeout_ms below that time",
+        "times a second: move that replica closer, or if it is only a backup, let it follow "
+        "another replica",
         (double)cost.us / 1000, slowest.text, 1e6 / (double)cost.us);
 }
 

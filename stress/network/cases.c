@@ -208,12 +208,7 @@ static void partition(const struct scene *scene)
     stage_fail_over();
     stage_enter(rival);
     stage_require_grant(1 << HOST_B, 0);
-    stage_wait(3000);
-
-    /* A cluster that heals before its old master has timed out can have two holders: the pongs of
-     * the other masters arrive ahead of the news of the failover. */
-    stage_expire_master();
-    stage_wait(3000);
+    stage_wait(4000);
     stage_mend();
     stage_wait(5000);
 }

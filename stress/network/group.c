@@ -4,14 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define SET_NODE_TIMEOUT "CONFIG SET cluster-node-timeout %d"
-
 enum {
     MASTERS = 3,   /* of a cluster. Its next node is the replica of the first. */
     NEAR_SENTINEL = FLEET_SERVERS,
     PATIENT_MS = 60000,
     HURRIED_MS = 2000,
-    REJOIN_MS = 5000,   /* as a node timeout, it gives the longest delay before a master rejoins */
     ASK_MS = 5000,
     REPLY_MAX = 256
 };
@@ -100,8 +97,8 @@ static redisContext *link_to(const struct group *group, int member)
 static bool set_far_timeout(const struct group *group, int timeout_ms)
 {
     bool is_cluster = group->layout == CLUSTER;
-    const char *command =
-        is_cluster ? SET_NODE_TIMEOUT : "SENTINEL SET " FLEET_NAME " down-after-milliseconds %d";
+    const char *command = is_cluster ? "CONFIG SET cluster-node-timeout %d"
+                                     : "SENTINEL SET " FLEET_NAME " down-after-milliseconds %d";
     char reply[REPLY_MAX];
     bool good = true;
     for (int i = is_cluster ? 1 : NEAR_SENTINEL + 1; i < GROUP_SIZE && good; i++) {
@@ -118,17 +115,6 @@ bool group_hurry(struct group *group)
 bool group_calm(struct group *group)
 {
     return set_far_timeout(group, PATIENT_MS);
-}
-
-bool group_expire_master(struct group *group)
-{
-    char reply[REPLY_MAX];
-    if (group->layout != CLUSTER) {
-        return true;
-    }
-    return ask(link_to(group, 0), reply, SET_NODE_TIMEOUT, REJOIN_MS) &&
-           ask(link_to(group, 0), reply, "CLUSTER INFO") &&
-           strstr(reply, "cluster_state:fail") != NULL;
 }
 
 /* WAIT covers only the writes of its own connection, and those before them. */

@@ -2,8 +2,7 @@
  * its electors are on FAR_HOST.
  *
  * The electors are patient until group_hurry(), so that a busy machine causes no failover. Those
- * on SERVER_HOST stay patient: the old master of a cluster then accepts writes until
- * group_expire_master(). */
+ * on SERVER_HOST stay patient: the old master of a cluster then accepts writes for a minute. */
 #ifndef NETWORK_GROUP_H
 #define NETWORK_GROUP_H
 
@@ -48,9 +47,6 @@ void group_crash_master(struct group *group);
 /* Shortens the timeout of the far electors, and restores it. False: one did not reply. */
 bool group_hurry(struct group *group);
 bool group_calm(struct group *group);
-
-/* Lets the old master of a cluster time out. True once it refuses writes, and under Sentinel. */
-bool group_expire_master(struct group *group);
 
 /* Have all replicas of the master confirmed a new write? */
 bool group_is_replicated(struct group *group);

@@ -334,11 +334,6 @@ void stage_await_replicas(void)
     require(group_is_replicated, "the replicas do not follow their master");
 }
 
-void stage_expire_master(void)
-{
-    require(group_expire_master, "the old master does not notice the partition");
-}
-
 void stage_fail_over(void)
 {
     require(group_hurry, "the far servers accept no shorter timeout");

@@ -106,9 +106,6 @@ void stage_crash_master(void);
 /* Lets the far host replace the master, and waits until it has. */
 void stage_fail_over(void);
 
-/* Waits until the old master of a cluster has noticed the partition, and refuses writes. */
-void stage_expire_master(void);
-
 /* The number of acquisitions by the processes on these hosts; bit h stands for host h. */
 uint64_t stage_acquired(int hosts);
 
