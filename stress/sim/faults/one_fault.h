@@ -26,6 +26,9 @@ bool one_fault_is_harmless(const struct world *world);
 /* Draws the sides and the times. Returns the time from the fault to the end of its effects. */
 int64_t partition_plan(struct world *world, int64_t lease_us);
 
+/* The sentinels' down-after-milliseconds, which fits the time of the promotion. */
+int64_t partition_down_after_us(const struct world *world);
+
 void partition_strike(struct world *world);
 int64_t partition_next(const struct world *world);
 void partition_run(struct world *world);

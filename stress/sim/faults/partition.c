@@ -19,6 +19,7 @@ enum {
     MASTER = 0,              /* the host that is the master at first                        */
     UNSENT_US = 100000,      /* a crash loses the writes of at most this time               */
     ELECTS_US = 200000,      /* sentinels that have begun a failover do not look back       */
+    DOWN_AFTER_US = 5000000, /* in a life without a partition */
     DEMOTES_US = 10000000,   /* after the partition, sentinels reconfigure the old master   */
     HELLO_US = 2000000       /* and tell each other of the failover                         */
 };
@@ -62,6 +63,12 @@ static int64_t draw_promotion_us(struct world *world)
         return between(world, SECOND, one_in(world, 4) ? 30 * SECOND : 5 * SECOND) + ELECTS_US;
     }
     return electors->node_timeout_us + SECOND / 2 + pick(world, electors->period_us + SECOND / 2);
+}
+
+int64_t partition_down_after_us(const struct world *world)
+{
+    const int64_t promotes_us = world->one_fault.partition.promotes_us;
+    return promotes_us > 0 ? promotes_us - ELECTS_US : DOWN_AFTER_US;
 }
 
 /* Some partitions heal before the failover, or in the middle of it. */

@@ -103,6 +103,18 @@ static int64_t silent_ms(const struct world *world, int sentinel, int host)
     return (world->now - world->electors.pulses[HOSTS + sentinel][host].heard_at) / MS;
 }
 
+/* Only in a life with one fault do the sentinels wait that long. In others they do not name it. */
+static const char *down_after_text(struct world *world)
+{
+    char *text = world->electors.down_after;
+    if (!world->one_fault.stands) {
+        return NULL;
+    }
+    (void)snprintf(text, sizeof world->electors.down_after, "%lld",
+                   (long long)(partition_down_after_us(world) / MS));
+    return text;
+}
+
 void electors_show_sentinel(struct world *world, const struct socket *socket)
 {
     static const char *const names[SENTINELS] = {"sentinel0", "sentinel1", "sentinel2"};
@@ -119,6 +131,7 @@ void electors_show_sentinel(struct world *world, const struct socket *socket)
     electors->watch = (struct model_watch){silent_ms(world, number, named), QUORUM, REPLICAS,
                                            electors->peers, SENTINELS - 1};
     model_switches(world->servers[socket->server].model)->watch = &electors->watch;
+    model_switches(world->servers[socket->server].model)->down_after = down_after_text(world);
 }
 
 /* ---------------------------------------------------------------------------------------- nodes */
