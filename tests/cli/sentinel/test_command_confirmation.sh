@@ -33,10 +33,10 @@ has_lost_the_others() {
     ask "$first" sentinel sentinels m | grep -A 1 last-ok-ping-reply |
         awk '$0 + 0 > 2000 { lost++ } END { exit lost < 2 }'
 }
-grants() { ask "$master" get "{$1}:fence"; }
-was_granted_again() { [ -n "$(grants "$1")" ] && [ "$(grants "$1")" != "$2" ]; }
+# Each attempt has its own owner.
+is_granted() { owner=$(ask "$master" get "$1") && [ -n "$owner" ] && [ "$owner" != "${2-}" ]; }
 
-ask "$replica" replicaof no one >/dev/null
+ask "$replica" shutdown nosave >/dev/null 2>&1
 # shellcheck disable=SC2086 # words
 kill -STOP $others
 until_true 60 has_lost_the_others
@@ -48,8 +48,8 @@ check 'without a confirmation: the error names the replica' says 'a replica does
 key=once && client once -n
 key=brief && client brief -w 0.5
 for key in once brief; do
-    until_true 30 was_granted_again $key ''
-    check "$key: asks again" until_true 30 was_granted_again $key "$(grants $key)"
+    until_true 30 is_granted $key
+    check "$key: asks again" until_true 30 is_granted $key "$owner"
 done
 # shellcheck disable=SC2086 # words
 kill -CONT $others
