@@ -440,6 +440,21 @@ TEST(a_master_that_is_demoted_meanwhile_confirms_nothing)
     }
 }
 
+TEST(no_wait_blocks_the_acquire_that_follows_a_release)
+{
+    (void)begin_with(NULL);
+    struct call *holder = crowd_take(&the_crowd, 1, "k", &try_once);
+    crowd_release(holder);
+    crowd_run(&the_crowd, 1);
+    crowd_acquire(&the_crowd, 1, "other", &try_once);
+
+    crowd_run(&the_crowd, 2 * LATENCY - 1);
+    assert_int_equal(world_seen(&the_world, WAIT), 1);
+    crowd_run(&the_crowd, SETTLE);
+    assert_int_equal(world_seen(&the_world, WAIT), 2);
+    end();
+}
+
 TEST(one_wait_confirms_more_locks_than_a_link_has_flights)
 {
     enum { LOCKS = 300 };
