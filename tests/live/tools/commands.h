@@ -112,7 +112,7 @@ TEST(a_server_command_that_is_not_allowed_leaves_no_text, LIVE)
     obey_the_page(&live->server);
     live_reopen(live, live->server.url, &user);
     assert_false(
-        dlock_server_command(live->factory, "CLIENT LIST", NULL, text, sizeof text, &error));
+        dlock_server_command(live->factory, "CONFIG GET", "port", text, sizeof text, &error));
     assert_int_equal(error.code, DLOCK_REFUSED);
     assert_string_equal(text, "");
     assert_false(dlock_server_command(live->factory, "SELECT", "1", text, sizeof text, &error));
