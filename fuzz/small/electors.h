@@ -148,9 +148,12 @@ static inline bool ballot_vouches(const struct ballot *ballot)
     const int by_quorum = ballot->quorum > 2 ? 2 * ballot->quorum - 1 : 3;
     const int presumed = (int)dlocki_most(ballot->listed, ballot->lacks_peers ? 0 : by_quorum);
     const int half = ((int)dlocki_least(ballot->known, presumed) + 1) / 2;
-    const bool has_half = ballot->vouchers >= half || ballot->company >= half;
+    const bool lists_all = ballot->listed >= dlocki_least(ballot->known, presumed);
+    const bool has_vouchers = ballot->vouchers >= half || !(lists_all || ballot->lacks_peers);
+    const bool has_half =
+        half > 0 && has_vouchers && (ballot->company >= half || ballot->lacks_peers);
     const bool is_doubted = ballot->is_replacing || ballot->doubters >= ballot->quorum;
-    return ballot->is_blind || (has_half && !is_doubted);
+    return ballot->is_blind || ((has_half || (half > 0 && ballot->vouchers > half)) && !is_doubted);
 }
 
 static inline void electors_sentinels_case(void)

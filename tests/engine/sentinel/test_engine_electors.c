@@ -125,7 +125,7 @@ TEST(half_of_the_sentinels_must_have_heard_since_the_miss)
             watches[i].quorum = rows[row].quorum;
             sentinel(i)->now_errno = rows[row].silent_ms[i] == DOWN ? ECONNREFUSED : 0;
         }
-        peers[0].silent_ms = peers[1].silent_ms = DEAF;
+        peers[0].silent_ms = peers[1].silent_ms = rows[row].silent_ms[1] == DOWN ? DEAF : HEARS;
         silence_the_replica();
         assert_int_equal(gets_lock(factory, &try_once), rows[row].counts);
         end();
@@ -187,15 +187,26 @@ TEST(sentinels_beyond_the_url_count_if_a_voucher_hears_them)
 
 TEST(a_url_need_not_reach_each_sentinel_exactly_once)
 {
-    for (int is_cut = 0; is_cut < 2; is_cut++) {
-        dlock_factory *factory = begin_with(is_cut ? "redis+sentinel://s0,s1,s2,s9/led" : NULL);
-        sentinel(1)->now_errno = is_cut ? 0 : ECONNREFUSED;   /* or it is s0 again */
-        sentinel(2)->now_errno = ECONNREFUSED;
-        peers[0].silent_ms = peers[1].silent_ms = is_cut ? DEAF : HEARS;
+    enum { TWO_REFUSE, TWO_ARE_SILENT, ONE_IS_TWICE, SCENES };
+    for (int scene = 0; scene < SCENES; scene++) {
+        dlock_factory *factory = begin_with(NULL);
+        sentinel(1)->now_errno = sentinel(2)->now_errno = scene == TWO_REFUSE ? ECONNREFUSED : 0;
+        sentinel(1)->stopped = scene == TWO_ARE_SILENT;
+        sentinel(2)->stopped = scene != TWO_REFUSE;
+        peers[0].silent_ms = peers[1].silent_ms = scene == ONE_IS_TWICE ? DEAF : HEARS;
         silence_the_replica();
-        assert_int_equal(gets_lock(factory, &try_once), !is_cut);
+        assert_int_equal(gets_lock(factory, &try_once), scene == TWO_REFUSE);
         end();
     }
+}
+
+TEST(sentinels_that_all_hear_the_master_need_not_hear_each_other)
+{
+    dlock_factory *factory = begin_with(NULL);
+    peers[0].silent_ms = peers[1].silent_ms = DEAF;
+    silence_the_replica();
+    assert_true(gets_lock(factory, &try_once));
+    end();
 }
 
 TEST(a_lease_that_ends_before_any_failover_needs_no_word)
