@@ -209,6 +209,19 @@ TEST(sentinels_that_all_hear_the_master_need_not_hear_each_other)
     end();
 }
 
+TEST(sentinels_that_a_program_has_lost_are_no_company)
+{
+    dlock_factory *factory = begin_with(NULL);
+    assert_true(gets_lock(factory, &try_once));
+
+    sentinel(1)->now_errno = sentinel(2)->now_errno = ECONNREFUSED;
+    world_cut(&the_world, ON_SENTINEL, NULL);
+    crowd_run(&the_crowd, 3000);
+    silence_the_replica();
+    assert_false(gets_lock(factory, &try_once));
+    end();
+}
+
 TEST(a_lease_that_ends_before_any_failover_needs_no_word)
 {
     dlock_factory *factory = begin_with(NULL);
