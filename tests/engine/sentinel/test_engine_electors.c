@@ -227,11 +227,11 @@ TEST(a_lease_that_ends_before_any_failover_needs_no_word)
     dlock_factory *factory = begin_with(NULL);
     for (int i = 0; i < SENTINELS; i++) {
         watches[i].silent_ms = FADES;
-        of_sentinel(i)->down_after = i == 1 ? "8000" : "30000";
+        of_sentinel(i)->down_after = i == 1 ? "5000" : "30000";
     }
     silence_the_replica();
-    struct call *longer = crowd_acquire(&the_crowd, 1, "long", &(dlock_options){.expiry_ms = 6900});
-    struct call *shorter = crowd_acquire(&the_crowd, 1, "k", &(dlock_options){.expiry_ms = 5900});
+    struct call *longer = crowd_acquire(&the_crowd, 1, "long", &(dlock_options){.expiry_ms = 3900});
+    struct call *shorter = crowd_acquire(&the_crowd, 1, "k", &(dlock_options){.expiry_ms = 2900});
     crowd_run(&the_crowd, SETTLE);
     assert_true(shorter->answer);
     assert_int_equal(longer->told, 0);
@@ -239,12 +239,28 @@ TEST(a_lease_that_ends_before_any_failover_needs_no_word)
     crowd_release(shorter);
 
     dlock_lock lock = DLOCK_INIT;
-    assert_true(dlock_acquire(factory, &lock, "job", &(dlock_options){.expiry_ms = 4000}));
+    assert_true(dlock_acquire(factory, &lock, "job", &(dlock_options){.expiry_ms = 2500}));
     partition();
     assert_false(dlock_once_finish(&lock, "id", 1000));
-    assert_false(gets_lock(factory, &(dlock_options){.expiry_ms = 5900}));
+    assert_false(gets_lock(factory, &(dlock_options){.expiry_ms = 2900}));
     world_flush(&the_world);
     dlock_forget(&lock);
+    end();
+}
+
+TEST(only_a_short_lease_does_without_a_word)
+{
+    dlock_factory *factory = begin_with(NULL);
+    for (int i = 0; i < SENTINELS; i++) {
+        watches[i].silent_ms = FADES;
+        of_sentinel(i)->down_after = "30000";
+    }
+    silence_the_replica();
+    assert_true(gets_lock(factory, &(dlock_options){.expiry_ms = 4000}));
+
+    struct call *longer = crowd_acquire(&the_crowd, 1, "k", &(dlock_options){.expiry_ms = 5000});
+    crowd_run(&the_crowd, 500);
+    assert_int_equal(longer->told, 0);
     end();
 }
 
