@@ -270,7 +270,19 @@ static void count_commands(struct scene *scene, char *text, size_t size)
     commands_of_programs(&scene->live.server, text, size);
 }
 
-TEST(who_asks_sentinels_sends_no_command_more, FLEET)
+/* Takes the count of WAIT out of such a text. */
+static long waits_take(char *text)
+{
+    char *entry = strstr(text, "wait=");
+    assert_non_null(entry);
+
+    char *end;
+    long count = strtol(entry + strlen("wait="), &end, 10);
+    memmove(entry, end + 1, strlen(end));
+    return count;
+}
+
+TEST(sentinels_cost_only_a_wait_for_each_acquire_and_extend, FLEET)
 {
     char through[1024];
     char straight[1024];
@@ -286,6 +298,7 @@ TEST(who_asks_sentinels_sends_no_command_more, FLEET)
     }
     live_reopen(&scene->live, scene->live.server.url, NULL);
     count_commands(scene, straight, sizeof straight);
+    assert_int_equal(waits_take(through), 2 * (DLOCKI_FENCE_BURST - 12));
     assert_string_equal(through, straight);
     end(scene);
 }
