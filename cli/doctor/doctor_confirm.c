@@ -206,7 +206,7 @@ static struct value name_slowest(struct report *report, const char *key, int wan
     return name;
 }
 
-/* Locks are safe with a distant replica, so only a wait that makes a lock slow raises the status. */
+/* Locks are safe with a distant replica, so only a wait that makes them slow raises the status. */
 static void warn_of_cost(struct report *report, struct cost cost, struct value slowest)
 {
     /* An idle server ends a WAIT late, so a replica may confirm after the time limit. */

@@ -116,8 +116,8 @@ TEST(a_miss_ends_the_word_and_is_dated)
     assert_int_equal(roll.missed_at, NOW + 4000);
 
     roll = whole();
-    count(&roll, NONE, 1, NOW + 9000);
-    assert_int_equal(roll.missed_at, NOW + 9000);
+    count(&roll, NONE, 1, NOW + 5000);
+    assert_int_equal(roll.missed_at, NOW + 5000);
 
     roll = (dlocki_roll)DLOCK_INIT;
     count(&roll, SILENT, 1, NOW);

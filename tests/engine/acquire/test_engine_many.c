@@ -22,8 +22,8 @@ static dlock_factory *set_up(int kind, int64_t trip_ms)
 {
     static char names[DLOCK_KEYS_MAX][8];
     (void)tear_down(NULL);
-    dlock_factory *factory =
-        kind == A_CLUSTER ? cluster_begin(2) : quorum_begin(kind == A_QUORUM ? "..." : ".", 2);
+    dlock_factory *factory = kind == A_CLUSTER ? cluster_begin_without_replicas(2)
+                                               : quorum_begin(kind == A_QUORUM ? "..." : ".", 2);
     for (int i = 0; i < DLOCK_KEYS_MAX; i++) {
         (void)snprintf(names[i], sizeof names[i], "m%04d", i);
         keys[i] = names[i];

@@ -616,7 +616,7 @@ TEST(a_master_is_polled_until_its_replicas_have_confirmed_every_extend)
 
 TEST(a_holder_that_waited_learns_of_a_break_while_another_master_is_in_use)
 {
-    cluster_begin(2);
+    cluster_begin_without_replicas(2);
     assert_true(within(2 * SETTLE, crowd_acquire(&the_crowd, 1, "a", RENEWED)));
     struct call *holder = holder_in(0, ONCE);
     struct call *waiter = waiter_in(1, PATIENT);

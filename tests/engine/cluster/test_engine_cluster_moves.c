@@ -171,7 +171,7 @@ TEST(a_grant_is_not_dated_by_the_clock_of_the_old_master)
 {
     static const int64_t aheads[] = {-3600000, -300, 300, 3600000};
     for (size_t i = 0; i < 2 * COUNT(aheads); i++) {
-        cluster_begin(2);
+        cluster_begin_without_replicas(2);
         server_at(TARGET)->ahead_ms = aheads[i / 2];
         crowd_take(&the_crowd, 0, "a", RENEWED);
         struct call *holder = holder_in(1, ONCE);

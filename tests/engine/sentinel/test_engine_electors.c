@@ -1,4 +1,4 @@
-/* With no option, a lock counts if the replica confirms it, or the sentinels vouch for the master. */
+/* With no option, a lock counts if the replica confirms it, or the sentinels vouch for it. */
 #include "tests/engine/sentinel/sentinels.h"
 
 enum {
@@ -343,8 +343,7 @@ TEST(the_leader_of_a_failover_vouches_for_the_replica_that_it_has_promoted)
     dlock_factory *factory = begin_with(NULL);
     of_sentinel(0)->failover_state = "reconf_slaves";
     of_sentinel(0)->failover_flags = "s_down,o_down,master,failover_in_progress";
-    watches[0].silent_ms = DEAF;
-    sentinel(2)->now_errno = ECONNREFUSED;
+    watches[0].silent_ms = watches[2].silent_ms = DEAF;
     replication.count = 0;
     assert_true(gets_lock(factory, &try_once));
     end();
