@@ -14,13 +14,13 @@ enum { NEAR_MS = 5 };
 /* A busy host delays some tries, but a distance delays each. So the fastest one counts. */
 enum { COST_TRIES = 5 };
 
-struct wait {
+struct waited {
     int cause;      /* as from dlock_cause                     */
     int replicas;   /* that have confirmed; -1 = it has failed */
     int64_t took_us;
 };
 
-static struct wait try_wait(const struct report *report, int wanted)
+static struct waited try_wait(const struct report *report, int wanted)
 {
     dlock_factory *factory = report->server.factory;
     char command[32];
@@ -37,7 +37,7 @@ static struct wait try_wait(const struct report *report, int wanted)
     (void)words_take(factory);   /* no later line is about this error */
 
     bool has_number = error.code == DLOCK_OK && strspn(reply, "0123456789") > 0;
-    return (struct wait){cause, has_number ? (int)strtol(reply, NULL, 10) : -1, took_us};
+    return (struct waited){cause, has_number ? (int)strtol(reply, NULL, 10) : -1, took_us};
 }
 
 /* Reads INFO. Do locks wait for replicas here? */
@@ -75,7 +75,7 @@ static const char *obstacle_to_waiting(const struct report *report)
         return "INFO does not show the state of each replica, so no lock waits for them";
     }
 
-    struct wait wait = try_wait(report, 0);
+    struct waited wait = try_wait(report, 0);
     if (wait.cause == DLOCK_CAUSE_DENIED) {
         return "this user may not wait for them: allow +wait";
     }
@@ -146,13 +146,13 @@ static int count_wanted(const struct server *server)
 }
 
 /* The library does not wait for the replicas after a release, so the WAIT that follows does. */
-static struct wait wait_after_write(const struct report *report, const char *key, int wanted)
+static struct waited wait_after_write(const struct report *report, const char *key, int wanted)
 {
     dlock_factory *factory = report->server.factory;
     dlock_options options = test_options(report);
     dlock_lock lock = DLOCK_INIT;
     bool has_written = dlock_acquire(factory, &lock, key, &options) && dlock_release(&lock);
-    return has_written ? try_wait(report, wanted) : (struct wait){.replicas = -1};
+    return has_written ? try_wait(report, wanted) : (struct waited){.replicas = -1};
 }
 
 struct cost {
@@ -167,8 +167,8 @@ static struct cost measure_cost(const struct report *report, const char *key, in
     int64_t alone_us = INT64_MAX;
     int64_t waited_us = INT64_MAX;
     for (int i = 0; i < COST_TRIES && cost.us > NEAR_MS * INT64_C(1000); i++) {
-        struct wait alone = try_wait(report, 0);
-        struct wait waited = wait_after_write(report, key, wanted);
+        struct waited alone = try_wait(report, 0);
+        struct waited waited = wait_after_write(report, key, wanted);
         if (alone.replicas < 0 || waited.replicas < 0) {
             return (struct cost){.is_known = false};
         }
