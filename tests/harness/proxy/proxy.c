@@ -199,6 +199,7 @@ static void on_reply(void *owner, struct pair *pair)
     struct stream *reply = &pair->down;
     if (progress->doom == PROXY_SWALLOW || progress->doom == PROXY_HANG_UP) {
         reply->length = 0;
+        pair->swallowed = true;
         pair->cut = progress->doom == PROXY_HANG_UP;
     } else if (progress->doom == PROXY_EXTRA) {
         child_check(reply->length + control->answer_length <= RELAY_ROOM);
@@ -231,11 +232,24 @@ static void speak(const struct pair *pairs, struct proxy_control *control)
     fire(control);
 }
 
+/* A connection that has lost a reply cannot recover: its next reply would be taken for that one. */
+static void end_swallowed(struct relay *relay)
+{
+    for (size_t i = 0; i < PAIRS_MAX; i++) {
+        if (relay->pairs[i].used && relay->pairs[i].swallowed) {
+            relay_disconnect(relay, &relay->pairs[i]);
+        }
+    }
+}
+
 /* A new plan wakes no descriptor, so the waits are short. */
 static void proxy_turn(struct relay *relay, struct proxy_control *control)
 {
     enum { TURN_MS = 2 };
     int generation = atomic_load(&control->generation);
+    if (generation != atomic_load(&control->seen)) {
+        end_swallowed(relay);
+    }
     if (control->fault == PROXY_SPEAK) {
         speak(relay->pairs, control);
     }

@@ -44,7 +44,7 @@ struct proxy {
 void proxy_start(struct proxy *proxy, const struct server *server);
 void proxy_stop(struct proxy *proxy);
 
-/* From now on; byte counts start at 0 on every connection. */
+/* From now on; byte counts start at 0 on every connection. One that has lost a reply is closed. */
 void proxy_set(struct proxy *proxy, const struct proxy_plan *plan);
 
 /* Faults done since the last proxy_set; connections accepted since the start. */

@@ -92,7 +92,13 @@ TEST(a_lost_reply_with_no_attempt_left_is_unreachable_and_undone, LIVE)
             assert_true(proxy_fired(&live->proxy) >= 1);
             assert_true(server_integer(&live->server, "EXISTS {k}:fence") == 1 || plain);
             proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_PASS});
-            assert_yes(dlock_acquire(live->factory, &other, "k", &once), &other);
+
+            /* The fault may still have ended the connection that was opened for the undo. */
+            answer = dlock_acquire(live->factory, &other, "k", &once);
+            if (!answer) {
+                assert_no(answer, &other, DLOCK_UNREACHABLE);
+                assert_yes(dlock_acquire(live->factory, &other, "k", &once), &other);
+            }
             assert_held(&live->server, &other, "k");
             assert_yes(dlock_release(&other), &other);
             assert_gone(&live->server, "k");
