@@ -31,6 +31,12 @@ static inline void stream_clear(struct stream *stream)
     stream->mark_count = 0;
 }
 
+/* How many more bytes fit? */
+static inline size_t stream_room(const struct stream *stream)
+{
+    return STREAM_ROOM - (stream->to - stream->from);
+}
+
 /* When the last of them arrives; 0: there are none. */
 static inline int64_t stream_last(const struct stream *stream)
 {

@@ -193,6 +193,9 @@ static inline long fake_send(void *world, int fd, const void *bytes, size_t coun
     if (our->send_room >= 0 && count > (size_t)our->send_room) {
         count = (size_t)our->send_room;
     }
+    if (!socket->hung_up && count > stream_room(&socket->up)) {   /* the server does not read */
+        count = stream_room(&socket->up);
+    }
     if (count == 0) {
         return -EAGAIN;
     }
@@ -371,7 +374,8 @@ static inline short world_events_of(struct world *world, int fd, short events)
     if (socket->connect_errno != 0) {
         ready = POLLIN | POLLERR | POLLHUP;
     }
-    if ((events & POLLOUT) != 0 && world->send_room != 0) {
+    bool has_room = world->send_room != 0 && (socket->hung_up || stream_room(&socket->up) > 0);
+    if ((events & POLLOUT) != 0 && has_room) {
         ready = (short)(ready | POLLOUT);
     }
     return ready;
