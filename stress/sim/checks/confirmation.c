@@ -2,7 +2,7 @@
  * confirm it, or the electors vouch for the master.
  *
  * In a life with one fault, such a client never relies on a lease that the new master lacks. Only
- * these leases are excused, each until its own end:
+ * these leases are excused, each until its own end, and the records of jobs from the same windows:
  *
  * - that of an acquire with fail_open;
  * - with Sentinel, one from the first 3 s of a partition that resets connections, on a connection
@@ -10,6 +10,8 @@
  * - in a cluster, one from the first half node timeout plus 1.5 s of such a partition;
  * - with Sentinel, one from between the end of a partition and the announcement of a failover that
  *   had already begun, unless its leader had told the client of it;
+ * - with Sentinel, one from the first 2 s after a partition that resets connections, if the client
+ *   has only ever heard a sentinel that was cut off;
  * - in a cluster, one from between the end of a partition and the demotion of the old master,
  *   unless the connection has seen that partition in the last 5 s.
  *
@@ -33,12 +35,18 @@ enum {
     WAIT_US = 250000,
     ASKS_US = 250000,   /* between two questions to the electors */
     PATIENCE_US = 1750000,   /* a write waits this long for the electors */
-    ANNOUNCES_US = 1200000,   /* from a promotion until all sentinels have announced it */
     VETO_US = 2000000,   /* a leader's reply outweighs the other sentinels for this time */
-    CUT_US = 2000000,   /* a connection that sees pongs so long overdue */
-    REJOIN_US = 5000000,   /* takes no word for this time */
-    SENTINEL_WINDOW_US = 3000000,
-    CLUSTER_WINDOW_US = 1500000   /* and half of the node timeout */
+    CUT_US = 2000000,   /* pongs that are overdue for this time show a partition */
+    REJOIN_US = 5000000   /* after that, a connection trusts no elector for this time */
+};
+
+/* The lengths that docs/set-ups.md names. */
+enum {
+    SENTINEL_RESET_US = 3000000,
+    CLUSTER_RESET_US = 1500000,   /* plus half of the node timeout */
+    SENTINEL_HEALED_US = 3000000,
+    CLUSTER_HEALED_US = 5000000,
+    OUTDATED_US = 2000000   /* a sentinel that has missed the failover */
 };
 
 /* -------------------------------------------------------------------------------------- clients */
@@ -51,7 +59,8 @@ static int replica_count(const struct world *world)
 bool has_plain_url(const struct client *client)
 {
     const struct world *world = client->world;
-    return world->cluster.stands && client->number % (world->one_fault.stands ? 6 : 3) == 0;
+    const int every = world->one_fault.stands ? CLIENTS : 3;   /* one fault judges no such client */
+    return world->cluster.stands && client->number % every == 0;
 }
 
 void confirmation_draw(struct client *client)
@@ -84,20 +93,6 @@ bool awaits_all_replicas(const struct client *client)
 static bool is_guarded(const struct client *client)
 {
     return client->world->one_fault.stands && has_default(client) && !client->no_epoch;
-}
-
-static bool has_windows(const struct world *world)
-{
-    const struct partition *partition = &world->one_fault.partition;
-    const bool heals_in_failover = partition->length_us < partition->promotes_us + ANNOUNCES_US;
-    const bool heals_badly = world->cluster.stands || heals_in_failover;
-    const int fault = world->one_fault.fault;
-    return fault == FAULT_RESET_PARTITION || (fault == FAULT_PARTITION && heals_badly);
-}
-
-bool loses_no_write(const struct client *client)
-{
-    return awaits_all_replicas(client) || (is_guarded(client) && !has_windows(client->world));
 }
 
 /* --------------------------------------------------------------------------------------- delays */
@@ -153,6 +148,17 @@ static bool lacks_replica(struct world *world)
     return lacks;
 }
 
+/* Can the client count no write while a replica is missing? In a fleet with many faults, fleet.c
+ * decides that for the clients with replicas=N. */
+static bool is_stuck(const struct client *client)
+{
+    const struct world *world = client->world;
+    if (has_default(client)) {
+        return !can_get_word(client);
+    }
+    return awaits_all_replicas(client) && (world->cluster.stands || world->one_fault.stands);
+}
+
 void confirmation_watch(struct world *world)
 {
     if (replica_count(world) == 0 || !lacks_replica(world)) {
@@ -162,11 +168,10 @@ void confirmation_watch(struct world *world)
     const int64_t until = world->now + delay_us(world);
     for (int i = 0; i < world->client_count; i++) {
         struct client *client = &world->clients[i];
-        bool is_stuck = has_default(client) ? !can_get_word(client) : awaits_all_replicas(client);
         if (has_default(client)) {
             pause_until(client, until);
         }
-        if (is_stuck && (has_default(client) || world->cluster.stands || world->one_fault.stands)) {
+        if (is_stuck(client)) {
             hinder(world, i, 0, until);
         }
     }
@@ -216,9 +221,15 @@ static bool is_in_reset_window(const struct client *client)
         return false;
     }
     if (world->fleet.stands) {
-        return age_us <= SENTINEL_WINDOW_US && has_connected_since(client, partition->began_at);
+        return age_us <= SENTINEL_RESET_US && has_connected_since(client, partition->began_at);
     }
-    return age_us <= world->electors.node_timeout_us / 2 + CLUSTER_WINDOW_US;
+    return age_us <= world->electors.node_timeout_us / 2 + CLUSTER_RESET_US;
+}
+
+static bool has_healed_within(const struct world *world, int64_t window_us)
+{
+    const int64_t healed_us = world->now - world->one_fault.partition.heals_at;
+    return world->one_fault.fault != FAULT_MASTER_CRASH && healed_us >= 0 && healed_us <= window_us;
 }
 
 /* Sentinels finish a failover even if they hear from the master again. Only their leader shows that
@@ -231,7 +242,19 @@ static bool is_in_late_failover(const struct client *client)
         world->fleet.switches_at < NEVER || world->now <= partition->announced_by;
     const bool knows_of_it =
         client->saw_leader_at > 0 && world->now < client->saw_leader_at + VETO_US - SLACK_US;
-    return world->fleet.stands && is_under_way && world->now >= partition->heals_at && !knows_of_it;
+    return world->fleet.stands && has_healed_within(world, SENTINEL_HEALED_US) && is_under_way &&
+           !knows_of_it;
+}
+
+/* The other sentinels have always refused this client, so it takes the word of the one that was cut
+ * off. That sentinel hears its peers again before they tell it of the failover. */
+static bool trusts_outdated_sentinel(const struct client *client)
+{
+    const struct world *world = client->world;
+    const struct partition *partition = &world->one_fault.partition;
+    const unsigned cut_off = partition->minority >> HOSTS;
+    return world->fleet.stands && partition->resets && (client->heard_sentinels & ~cut_off) == 0 &&
+           has_healed_within(world, OUTDATED_US + longest_trip_us(world));
 }
 
 void confirmation_note_command(struct world *world, struct socket *socket,
@@ -249,7 +272,7 @@ static bool is_in_rejoin(const struct client *client)
 {
     const struct world *world = client->world;
     const struct partition *partition = &world->one_fault.partition;
-    if (!world->cluster.stands || world->now < partition->heals_at ||
+    if (!world->cluster.stands || !has_healed_within(world, CLUSTER_HEALED_US) ||
         world->now > partition->announced_by + longest_trip_us(world)) {
         return false;
     }
@@ -266,7 +289,13 @@ static bool is_in_rejoin(const struct client *client)
 
 static bool is_in_window(const struct client *client)
 {
-    return is_in_reset_window(client) || is_in_late_failover(client) || is_in_rejoin(client);
+    return is_in_reset_window(client) || is_in_late_failover(client) ||
+           trusts_outdated_sentinel(client) || is_in_rejoin(client);
+}
+
+bool loses_no_write(const struct client *client)
+{
+    return awaits_all_replicas(client) || (is_guarded(client) && !is_in_window(client));
 }
 
 void confirmation_note_belief(struct hand *hand)

@@ -16,7 +16,7 @@ bool awaits_replicas(const struct client *client);
 /* Does it count a write only when all replicas have it? */
 bool awaits_all_replicas(const struct client *client);
 
-/* Must the one fault of this life lose no write that the client has counted, even in a window? */
+/* Must a new master have the write that the client has counted just now? */
 bool loses_no_write(const struct client *client);
 
 /* Before each step: excuses the delays that a missing replica may cause. */

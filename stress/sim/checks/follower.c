@@ -48,6 +48,7 @@ void news_read(struct world *world, struct socket *socket, size_t count)
         socket->vote.read_at = 0;   /* after an announcement the sentinel is asked again */
         *(news.replaced >= 0 ? &socket->announcement : &socket->vote) = news;
         socket->asked_again = socket->asked_again && news.replaced >= 0;
+        world->clients[socket->client].heard_sentinels |= 1U << (socket->server - SENTINEL);
         if (news.leads && world->now < world->one_fault.partition.heals_at) {
             world->clients[socket->client].saw_leader_at = world->now;
         }

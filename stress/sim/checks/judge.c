@@ -215,6 +215,16 @@ static void judge_own(const struct hand *hand)
     }
 }
 
+/* Is the lock left to expire if its validity ends now? So it is with a margin. An extend that lasts
+ * into the margin can still acquire a missing part of a quorum, with a new owner. */
+static bool may_be_left(const struct hand *hand, enum state state)
+{
+    const bool delays_release = hand->doing == LEAVING && state == STATE_EXTEND;
+    const bool may_heal = hand->client->world->quorum.need > 0 && state == STATE_EXTEND;
+    const bool has_margin = hand->options.margin_ms > 0;
+    return delays_release || (has_margin && (lock_valid_until(hand) > 0 || may_heal));
+}
+
 /* After each of its turns. */
 void judge_client(struct client *client)
 {
@@ -233,9 +243,8 @@ void judge_client(struct client *client)
             counts->states[state]++;
             hand->state = state;
         }
-        bool delays_release = hand->doing == LEAVING && state == STATE_EXTEND;
-        if (delays_release || (hand->options.margin_ms > 0 && lock_valid_until(hand) > 0)) {
-            judge_forgotten(hand);   /* if its validity ends, it is left to expire */
+        if (may_be_left(hand, state)) {
+            judge_forgotten(hand);
         }
         if (hand->doing != IDLE) {
             judge_belief(client->world, hand);

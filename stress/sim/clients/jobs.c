@@ -62,8 +62,7 @@ static struct job_call call_begin(const struct hand *hand)
     struct job_call call = {.began_at = world->now,
                             .losses = world->jobs.losses[hand->server % world->factory_count],
                             .epoch = epoch_of(world),
-                            .has_old_master = has_old_master,
-                            .is_replicated = loses_no_write(hand->client)};
+                            .has_old_master = has_old_master};
     (void)snprintf(call.owner, sizeof call.owner, "%s", dlock_owner(hand->lock));
     return call;
 }
@@ -121,6 +120,7 @@ static bool begin(struct hand *hand, struct job *job)
     tell(world, "client %d.%d: job %s: attempt %d", hand->client->number, hand->number,
          ids[hand->job], attempt);
     call.ended_at = job->finishes == finishes ? world->now : 0;
+    call.is_replicated = loses_no_write(hand->client);
     judge_begin(hand, job, &call, attempt);
     if (!one_in(world, 4)) {   /* else it begins again, whatever the result */
         hand->job_stage = attempt > 0 && !one_in(world, 4) ? JOB_BEGUN : JOB_NONE;
@@ -147,6 +147,7 @@ static bool finish(struct hand *hand, struct job *job)
          ids[hand->job], is_recorded ? "done" : "not recorded", (int)remember_ms);
     if (is_recorded && job->finishes == finishes) {
         call.ended_at = world->now;
+        call.is_replicated = loses_no_write(hand->client);
         job->finish = call;
         int64_t kept_us = slewed_least(world, remember_ms * MS / 100 * 99);   /* clocks drift */
         job->done_until = call.began_at + kept_us - 2 * MS;

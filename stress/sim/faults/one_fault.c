@@ -62,8 +62,11 @@ void one_fault_begin(struct world *world, int scale_ms)
 
 static void replica_stop(struct world *world, int host, int64_t until)
 {
-    (void)(world->fleet.stands ? fleet_restart(world, host, until)
-                               : cluster_restart(world, host, until));
+    if (world->fleet.stands) {
+        (void)fleet_restart(world, host, until);
+    } else {
+        (void)cluster_restart(world, host, until);
+    }
 }
 
 static void strike_replica(struct world *world, int64_t until)
