@@ -81,8 +81,10 @@ static void verdict_check(const struct mode *mode, const dlocki_verdict *verdict
     FUZZ_CHECK(verdict->seat >= -1 && verdict->seat < DLOCKI_SEATS && verdict->holders >= 0);
     bool is_data =
         verdict->kind == DLOCKI_VERDICT_HELD && verdict->foreign && verdict->lease_ms < 0;
+    bool is_restart =
+        verdict->kind == DLOCKI_VERDICT_AGAIN && verdict->cause == DLOCKI_CAUSE_RESTARTED;
     FUZZ_CHECK((verdict->cause != DLOCKI_CAUSE_NONE) ==
-               (is_data || (errors >> verdict->kind & 1u) != 0));
+               (is_data || is_restart || (errors >> verdict->kind & 1u) != 0));
     if (verdict->cause != DLOCKI_CAUSE_NONE) {
         FUZZ_CHECK(strstr(dlocki_cause_says(verdict->cause), FUZZ_SERVER_WORD) == NULL);
     }

@@ -427,8 +427,9 @@ static void count_info(const char *command)
     info_calls += strcmp(command, "INFO") == 0;
 }
 
-/* The model, like Redis 6.2, cannot tell a script what its user may do. */
-TEST(a_user_with_a_name_risks_no_entry_in_the_acl_log)
+/* The model, like Redis 6.2, cannot tell a script what its user may do. Only the first ask of each
+ * later connection runs INFO, to look for a restart. */
+TEST(a_user_with_a_name_is_not_asked_for_the_run_id)
 {
     pods_build(1, 1);
     the_world.user = "app";
@@ -438,7 +439,8 @@ TEST(a_user_with_a_name_risks_no_entry_in_the_acl_log)
     dns_join("redis://app:secret@db");
 
     locks_on_three_connections();
-    assert_int_equal(info_calls + seen_count(REQUEST_INFO_SERVER), 0);
+    assert_int_equal(seen_count(REQUEST_INFO_SERVER), 0);
+    assert_int_equal(info_calls, 2);
     pods_end();
 }
 

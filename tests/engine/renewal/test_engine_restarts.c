@@ -10,8 +10,8 @@ enum {
     MANY = 50000
 };
 
-/* No regular renewal falls into a test. */
-#define LONG (&(dlock_options){.expiry_ms = HOUR, .auto_renew = true})
+/* No regular renewal falls into a test. Without a fence, the lock is not put back. */
+#define LONG (&(dlock_options){.expiry_ms = HOUR, .auto_renew = true, .no_fence = true})
 
 /* --------------------------------------------------------------------------------------- scenes */
 

@@ -130,7 +130,12 @@ TEST(break_of_a_free_key_is_false_and_ok, LIVE)
     dlock_lock lock = DLOCK_INIT;
     assert_error(dlock_break(live->factory, "k", 0, &error), &error, DLOCK_OK);
     assert_false(dlock_break(live->factory, "k", 0, NULL));
-    assert_int_equal(server_integer(&live->server, "DBSIZE"), 0);
+
+    /* Only a young server gets a fence key, and that expires. */
+    int64_t fence_ms = server_integer(&live->server, "PTTL {k}:fence");
+    assert_int_equal(server_integer(&live->server, "DBSIZE"), fence_ms > 0);
+    assert_true(fence_ms <= DLOCKI_FENCE_BRIEF_MS + 1);
+
     assert_yes(dlock_acquire(live->factory, &lock, "k", &once), &lock);
     assert_yes(dlock_release(&lock), &lock);
     assert_error(dlock_break(live->factory, "k", 0, &error), &error, DLOCK_OK);

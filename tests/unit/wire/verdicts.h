@@ -93,6 +93,8 @@ static const ask_case ask_cases[] = {
     {"*1\r\n:0\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
     /* ask again; cannot grow */
     {"*1\r\n:2\r\n", true, DLOCKI_VERDICT_AGAIN, 0, 0},
+    {"*1\r\n:7\r\n", true, DLOCKI_VERDICT_AGAIN, 0, 0},
+    {"*2\r\n:7\r\n:0\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
     {"*2\r\n:2\r\n:0\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
     {"*1\r\n:3\r\n", true, DLOCKI_VERDICT_REFUSED, 0, 0},
     {"*4\r\n:3\r\n:5\r\n:30000\r\n:4\r\n", true, DLOCKI_VERDICT_GARBAGE, 0, 0},
@@ -120,8 +122,9 @@ TEST(an_ask_takes_what_its_script_says_and_nothing_else)
         assert_true(verdict.fence == is->fence);
         assert_true(verdict.lease_ms == is->lease_ms);
         /* A foreign value without an expiry may be data. */
+        bool is_restart = strcmp(is->bytes, "*1\r\n:7\r\n") == 0;
         assert_int_equal(verdict.cause != DLOCKI_CAUSE_NONE,
-                         is->kind == DLOCKI_VERDICT_REFUSED ||
+                         is->kind == DLOCKI_VERDICT_REFUSED || is_restart ||
                              (verdict.foreign && verdict.lease_ms == -1));
         assert_false(verdict.elsewhere);
     }

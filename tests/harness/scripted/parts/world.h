@@ -55,6 +55,7 @@ struct seen {
     int flags;     /* that a release or a break answered                            */
     char letter;   /* of the ticket that an ask wants, or a release removes; 0 = none */
     int64_t score; /* that an ask presented; 0 = none                               */
+    int64_t age_ms;
     int64_t place; /* that it was answered; 0 = none                                */
     int server;    /* the index of its address                                      */
     unsigned socket;
