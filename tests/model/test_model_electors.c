@@ -1,5 +1,5 @@
-/* The replies that tell of replicas and electors. They hold times and offsets, so they cannot equal
- * those of a real server; the expected texts have the form of Redis 7.0. */
+/* The replies that tell of replicas, electors and restarts. They hold times and offsets, so they
+ * cannot equal those of a real server; the expected texts have the form of Redis 7.0. */
 #include "tests/harness/model/model.h"
 #include "tests/harness/test.h"
 
@@ -99,6 +99,23 @@ TEST(a_node_tells_what_it_has_heard)
     must_contain(model, "CLUSTER NODES", "-NOPERM");
     model_switches(model)->no_time = true;
     must_contain(model, "TIME", "-NOPERM");
+    model_close(model);
+}
+
+TEST(info_counts_expired_keys_from_the_restart)
+{
+    struct model *model = model_open(lua, NULL, NULL);
+    model_key_set(model, 0, "a", 1, "", 0, 1);
+    model_key_set(model, 0, "b", 1, "", 0, 2);
+    model_key_set(model, 0, "c", 1, "", 0, 3);
+    assert_null(model_key_find(model, 0, "a", 1, 2000));
+    must_contain(model, "INFO stats", "\nexpired_keys:1\r");
+    must_contain(model, "INFO persistence", "\nrdb_last_load_keys_expired:0\r");
+
+    model_restart(model, 3000);
+    must_contain(model, "INFO stats", "\nexpired_keys:0\r");
+    must_contain(model, "INFO persistence", "\nrdb_last_load_keys_expired:1\r");
+    assert_non_null(model_key_find(model, 0, "c", 1, 3000));
     model_close(model);
 }
 

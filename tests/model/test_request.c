@@ -29,7 +29,7 @@ TEST(what_is_no_request_is_refused)
 {
     static const char *const texts[] = {"PING\r\n",
                                         "*0\r\n",
-                                        "*17\r\n",
+                                        "*21\r\n",
                                         "*\r\n",
                                         "*-1\r\n",
                                         "*1\n$4\r\nPING\r\n",

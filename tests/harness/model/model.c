@@ -71,6 +71,21 @@ void model_forget_scripts(struct model *model)
     model->script_count = 0;
 }
 
+void model_restart(struct model *model, int64_t now_us)
+{
+    model_forget_scripts(model);
+    model->expired_keys = 0;
+    model->expired_at_load = 0;
+
+    for (struct model_key *key = model->first, *next; key != NULL; key = next) {
+        next = key->after;
+        if (key_is_over(key, now_us)) {
+            model_key_delete(model, key);
+            model->expired_at_load++;
+        }
+    }
+}
+
 void model_load_script(struct model *model, const char *text, size_t length)
 {
     char sha1[41];

@@ -251,8 +251,12 @@ void model_publish(struct model *model, const char *channel, const char *text);
 /* The connection has ended. */
 void model_client_close(struct model *model, struct model_client *client);
 
-/* As by a restart: the cache of scripts is empty. */
+/* As by SCRIPT FLUSH. */
 void model_forget_scripts(struct model *model);
+
+/* A new process loads the keys that the model has now, except those that have expired. It has no
+ * scripts, and INFO counts from 0. The caller sets the switch `started_us`. */
+void model_restart(struct model *model, int64_t now_us);
 
 /* As by SCRIPT LOAD, of a script that compiles. */
 void model_load_script(struct model *model, const char *text, size_t length);

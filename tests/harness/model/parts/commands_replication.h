@@ -49,16 +49,34 @@ static void put_replication_section(struct call *call)
     put_format(call->out, "repl_backlog_active:%d\r\n", connected > 0 || switches->had_replicas);
 }
 
+static void put_persistence_section(struct call *call)
+{
+    put_format(call->out, "# Persistence\r\nrdb_last_load_keys_expired:%lld\r\n",
+               call->model->expired_at_load);
+}
+
+/* A key counts only once it is looked up. A real server also finds it by itself, a little later. */
+static void put_stats_section(struct call *call)
+{
+    put_format(call->out, "# Stats\r\nexpired_keys:%lld\r\n", call->model->expired_keys);
+}
+
 /* Only the fields that the library reads. */
 static void run_info(struct call *call)
 {
+    static const struct {
+        const char *name;
+        void (*put)(struct call *call);
+    } sections[] = {{"server", put_server_section},
+                    {"persistence", put_persistence_section},
+                    {"stats", put_stats_section},
+                    {"replication", put_replication_section}};
     const size_t start = call->out->length;
-    if (wants_section(call, "server")) {
-        put_server_section(call);
-    }
-    if (wants_section(call, "replication")) {
-        put_format(call->out, "%s", call->out->length > start ? "\r\n" : "");
-        put_replication_section(call);
+    for (size_t i = 0; i < sizeof sections / sizeof *sections; i++) {
+        if (wants_section(call, sections[i].name)) {
+            put_format(call->out, "%s", call->out->length > start ? "\r\n" : "");
+            sections[i].put(call);
+        }
     }
     put_as_bulk(call->out, start);
 }

@@ -60,6 +60,7 @@ struct model_key *model_key_find(struct model *model, int database, const void *
     }
     if (one != NULL && key_is_over(one, now_us)) {
         model_key_delete(model, one);
+        model->expired_keys++;
         return NULL;
     }
     return one;

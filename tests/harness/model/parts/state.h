@@ -80,6 +80,8 @@ struct model {
     void *user;
     struct model_switches switches;
     size_t key_count;
+    long long expired_keys;    /* since the start */
+    long long expired_at_load;
     size_t bucket_count;
     struct model_key **buckets;
     struct model_key *first;
