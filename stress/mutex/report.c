@@ -127,8 +127,10 @@ static void add_changes(const struct verdict *verdict)
 {
     static const char group[] = "your servers";
     for (int i = 0; i < verdict->change_count; i++) {
+        enum outcome outcome =
+            verdict->changes[i].two_holders > 0 ? OUTCOME_FAILED : OUTCOME_PASSED;
         verdict_name_change(verdict, i, texts.changes[i]);
-        verdict_weigh_change(verdict, i, add_case(group, texts.changes[i], OUTCOME_PASSED, NULL));
+        verdict_weigh_change(verdict, i, add_case(group, texts.changes[i], outcome, NULL));
     }
     for (int i = 0; i < VERDICT_LIMITS; i++) {
         const char *limit = verdict->limits[i];   /* "what was not possible: why" */

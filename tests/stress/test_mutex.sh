@@ -11,6 +11,7 @@ set -u
 mutex=${1:?usage: sh tests/stress/test_mutex.sh PATH-OF-MUTEX}
 . tests/harness/shell/checks.sh
 . tests/harness/shell/closed.sh
+. tests/stress/events.sh
 
 # json_parses FILE: strings, then numbers and words become one letter, then what holds only such
 # becomes one, again and again.
@@ -273,10 +274,36 @@ check 'a restart with the data: no violation' is "$status" 130
 check 'a restart with the data: all reports name it' all_reports_say 'restarted with its data'
 check 'a restart with the data: excuses nothing' event restart false
 restarts "$mutex" nosave
-check 'a restart without data: no violation' is "$status" 130
+check 'a restart without data: no violation that it does not explain' is_explained
 check 'a restart without data: all reports name it' all_reports_say 'restarted, and lost data'
 check 'a restart without data: can excuse' event restart-with-loss true
 check 'a restart without data: JSON' json_parses "$work/json"
+
+# two_holders EVENT FLAG...: repeats EVENT during a run, until a holder has seen a second one.
+two_holders() {
+    repeated=$1
+    shift
+    start "$mutex" --url "unix://$socket" --seconds 20 --processes 8 --keys 4 --hold-us 1000000 \
+        --expiry-ms 5000 --json "$work/json" --junit "$work/xml" --markdown "$work/md" \
+        --svg "$work/svg" "$@"
+    until_true 60 in_the_middle
+    until_true 60 eval "says 'has seen an anomaly' || says 'verdict: ' || { $repeated; false; }"
+    end INT
+}
+flush() {
+    redis flushall >/dev/null
+    until_true 60 eval "is_observed || says 'verdict: '"
+    sleep 0.3
+}
+two_holders flush --faults none
+check "two holders after the user's FLUSHALL: status 1" is "$status" 1
+check "two holders after the user's FLUSHALL: it explains them" is_explained
+check "two holders after the user's FLUSHALL: all reports name it" all_reports_say 'ran FLUSHALL'
+check "two holders after the user's FLUSHALL: the setting is named" says 'rules -flushall -flushdb'
+check "two holders after the user's FLUSHALL: JSON" json_parses "$work/json"
+two_holders true --faults flushall
+check 'two holders after --faults flushall: no violation' json violations 0
+check 'two holders after --faults flushall: they are excused' json excused '[1-9][0-9]*'
 redis set theirs 1 >/dev/null
 
 # The check after a run waits for a dead holder's lease, which here is too long to wait for.

@@ -9,6 +9,7 @@ set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex_nodes.sh PATH-OF-MUTEX}
 . tests/harness/shell/checks.sh
+. tests/stress/events.sh
 
 happened() { grep -qE "\"($1)\": [1-9]" "$work/json"; }
 
@@ -114,7 +115,7 @@ replaces() {
     before=$(beats)
     until_true 60 eval '! beats | grep -qxF "$before"'
     end INT
-    check "the user's $1: no violation" eval "is $status 130 || is $status 0"
+    check "the user's $1: no violation that it does not explain" is_explained
     check "the user's $1: is one event" is "$(grep -c "^{.kind.: .$2., .server" "$work/json")" 1
 }
 start_nodes --cluster 1 --replicas 1

@@ -9,6 +9,7 @@ set -u
 
 mutex=${1:?usage: sh tests/stress/test_mutex_sentinel.sh PATH-OF-MUTEX}
 . tests/harness/shell/checks.sh
+. tests/stress/events.sh
 . tests/harness/shell/closed.sh
 
 # json NAME VALUE, of the last --json
@@ -96,7 +97,7 @@ beat() {
 before=$(beat)
 until_true 60 eval '! is "$(beat)" "$before"'
 end INT
-check "the user's failover: no violation" eval "is $status 130 || is $status 0"
+check "the user's failover: no violation that it does not explain" is_explained
 check "the user's failover: is named" says "127.0.0.1:$port became the master in a planned failover"
 check "the user's failover: our keys are gone" no_key
 leaves_nothing "the user's failover"

@@ -43,6 +43,17 @@ TEST(test_a_rule_says_how_many_findings_were_excused)
     assert_reported("message=\"1 violation; 1 finding excused, because");
 }
 
+TEST(test_an_event_that_gave_two_holders_is_a_failed_case_with_the_setting)
+{
+    clear(2, 1);
+    hold(0, 10, 20, 6000, 1);
+    hold(1, 4000, 5000, 7000, 2);
+    write_change(1, CHANGE_LOSSY_RESTART, FAULT_FLUSHALL, 2000, 3000);
+    assert_bad(FINDING_OVERLAP, 1);
+    assert_reported("restarted, and lost data\" time=\"0.000\"><failure message=\"explains 1 ");
+    assert_reported("set appendonly yes");
+}
+
 TEST(test_every_skipped_case_says_why)
 {
     clear(1, 1);

@@ -130,18 +130,91 @@ TEST(test_a_change_is_named_with_the_findings_that_it_explains)
 {
     overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER);
     write_change(2, CHANGE_LOSSY_RESTART, FAULT_LOSE_SERVER, 50000, 60000);
-    assert_good();
+    assert_bad(FINDING_OVERLAP, 1);
     assert_written(verdict_print, "0.002 s to 0.003 s: db:6379 became the master in an unplanned "
-                                  "failover\n    excuses 1 finding: "
-                                  "an unplanned failover can lose locks\n"
+                                  "failover\n    explains 1 violation: "
+                                  "an unplanned failover can lose locks\n");
+    assert_written(verdict_print, "counts all replicas\n"
                                   "       1  two processes held the lock at the same time\n");
     assert_written(verdict_print, "restarted, and lost data\n    excuses 0 findings: "
                                   "a server that loses data can lose locks\n");
     assert_written(verdict_json, "\"from_us\": 2000, \"to_us\": 3000, \"excuses\": true, "
-                                 "\"explains\": {\"overlaps\": 1}}");
+                                 "\"explains\": {\"overlaps\": 1}, \"two_holders\": 1, ");
     assert_written(verdict_json, "\"server_event\": 0}");
     assert_int_equal(paper.verdict.faults[FAULT_KILL_MASTER], 0);
     assert_int_equal(paper.verdict.failovers[PLAN_NONE], 1);
+}
+
+TEST(test_two_holders_after_a_change_fail_the_run_and_get_advice)
+{
+    static const struct {
+        enum change_kind kind;
+        int fault;
+        const char *advice;
+    } cases[] = {
+        {CHANGE_LOSSY_RESTART, FAULT_FLUSHALL, "set appendonly yes"},
+        {CHANGE_FLUSH, FAULT_FLUSHALL, "-flushall -flushdb"},
+        {CHANGE_LOSS, FAULT_FLUSHALL, "the test did not see why"},
+        {CHANGE_FAILOVER, FAULT_KILL_MASTER, "?replicas=N"},
+        {CHANGE_FAILOVER, FAULT_FLUSHALL, "had none of the test's data"},
+        {CHANGE_PLANNED, FAULT_FAILOVER, "?replicas=N"},
+        {CHANGE_EVICTION, FAULT_RESTART_SERVER, "maxmemory-policy to noeviction"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct fault_note *note = overlap_after(cases[i].kind, cases[i].fault);
+        note->plan = cases[i].kind == CHANGE_PLANNED ? PLAN_UNWARNED : PLAN_NONE;
+        assert_bad(FINDING_OVERLAP, 1);
+        assert_written(verdict_print, cases[i].advice);
+        assert_written(verdict_json, cases[i].advice);
+
+        char text[VERDICT_LINE_MAX];
+        verdict_weigh_change(&paper.verdict, 0, text);
+        assert_true(strlen(text) < VERDICT_LINE_MAX - 20);   /* room for a larger count */
+    }
+}
+
+TEST(test_a_change_excuses_a_lost_lock_that_had_no_second_holder)
+{
+    clear(1, 1);
+    enter(0, 0, 10, 20, 10 + EXPIRY, 1);
+    leave(0, 0, 5000, 5005, DLOCK_LOST);
+    write_change(1, CHANGE_LOSSY_RESTART, FAULT_FLUSHALL, 2000, 3000);
+    assert_good();
+    assert_written(verdict_print, "excuses 1 finding: ");
+    assert_written(verdict_json, "\"two_holders\": 0");
+}
+
+TEST(test_a_change_excuses_no_clash_and_no_seat_with_two_holders)
+{
+    clear(2, 1);
+    enter(0, 0, 4000, 5000, 4000 + EXPIRY, 2);
+    struct note *clash = write_note(0, NOTE_CLASH, 0, 5001);
+    clash->other = 1;
+    clash->until = 10 + EXPIRY;
+    leave(0, 0, 7000, 7005, DLOCK_OK);
+    write_change(1, CHANGE_FLUSH, FAULT_FLUSHALL, 2000, 3000);
+    assert_bad(FINDING_CLASH, 1);
+
+    overlap_after(CHANGE_FLUSH, FAULT_FLUSHALL);
+    paper.notes[0][1].holders = paper.notes[1][1].holders = 2;
+    assert_bad(FINDING_SEAT_TWICE, 1);
+    assert_written(verdict_print, "explains 1 violation, and excuses 1 finding: ");
+}
+
+/* The observer can take the test's own FLUSHALL for an event, and date it earlier. */
+TEST(test_an_ordered_fault_excuses_two_holders_only_if_it_came_before_them)
+{
+    overlap_after(CHANGE_FLUSH, FAULT_FLUSHALL);
+    write_fault(FAULT_FLUSHALL, -1, 2500, 2600);
+    assert_good();
+
+    overlap_after(CHANGE_LOSSY_RESTART, FAULT_FLUSHALL);
+    write_fault(FAULT_FLUSHALL, -1, 5500, 5600);
+    assert_bad(FINDING_OVERLAP, 1);
+
+    overlap_after(CHANGE_LOSSY_RESTART, FAULT_FLUSHALL);
+    write_fault(FAULT_FLUSHALL, -1, 1, 5);
+    assert_bad(FINDING_OVERLAP, 1);
 }
 
 TEST(test_a_change_that_dlock_must_survive_excuses_nothing)
@@ -150,7 +223,7 @@ TEST(test_a_change_that_dlock_must_survive_excuses_nothing)
     assert_bad(FINDING_OVERLAP, 1);
     assert_written(verdict_print, "excuses nothing: dlock promises");
     overlap_after(CHANGE_PLANNED, FAULT_FAILOVER)->plan = PLAN_UNWARNED;
-    assert_good();
+    assert_true(judged()->changes[0].excuses);
     overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER);
     paper.history.replicated = true;
     assert_bad(FINDING_OVERLAP, 1);
@@ -162,12 +235,13 @@ TEST(test_a_change_that_dlock_must_survive_excuses_nothing)
     assert_bad(FINDING_OVERLAP, 1);
 }
 
-TEST(test_a_change_excuses_nothing_on_another_master)
+TEST(test_a_change_explains_nothing_on_another_master)
 {
     overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER)->spared = 1 << 1;
-    assert_good();
+    assert_int_equal(judged()->changes[0].explains[FINDING_OVERLAP], 1);
     overlap_after(CHANGE_FAILOVER, FAULT_KILL_MASTER)->spared = 1 << 0;
     assert_bad(FINDING_OVERLAP, 1);
+    assert_int_equal(paper.verdict.changes[0].explains[FINDING_OVERLAP], 0);
 }
 
 static void assert_not_written(void (*writes)(FILE *out, const struct verdict *verdict),
@@ -339,13 +413,13 @@ TEST(test_the_close_up_of_a_lost_lock_shows_who_else_held_it)
 
 TEST(test_the_picture_names_each_change)
 {
-    for (int bad = 0; bad < 2; bad++) {
-        overlap_after(CHANGE_PLANNED, FAULT_FAILOVER)->plan = bad ? PLAN_KEPT : PLAN_SLOW;
+    for (int kept = 0; kept < 2; kept++) {
+        overlap_after(CHANGE_PLANNED, FAULT_FAILOVER)->plan = kept ? PLAN_KEPT : PLAN_SLOW;
         write_change(2, CHANGE_RESTART, FAULT_RESTART_SERVER, 500000, 600000);
         char *text = drawn();
         assert_non_null(strstr(text, ">planned-failover<"));
         assert_non_null(strstr(text, "Event 2, 0.500 s to 0.600 s: db:6379 restarted with its"));
-        assert_int_equal(strstr(text, ">excuses 1 finding") == NULL, bad);
+        assert_int_equal(strstr(text, ">explains 1 violation") == NULL, kept);
         free(text);
     }
 }

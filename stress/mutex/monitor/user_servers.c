@@ -73,6 +73,7 @@ struct identity {
     char address[LINK_ADDRESS_MAX];
     char name[LINK_ADDRESS_MAX];   /* a cluster's node ID, or else the address */
     struct guest_run run;
+    int64_t flushes;               /* calls of FLUSHALL and FLUSHDB; -1 = unknown */
 };
 
 /* A reading of a server's evicted_keys. */
@@ -225,6 +226,28 @@ static struct sighting judge_failover(struct post *post, int64_t kept)
                        kept < post->beat_at ? kept : post->beat_at);
 }
 
+static int64_t count_flushes(struct post *post)
+{
+    if (post->lookout->limited[LIMIT_INFO]) {
+        return -1;
+    }
+
+    redisReply *info = guest_ask(&post->link, "INFO commandstats");
+    bool has_replied = info != NULL && !guest_is_error(info);
+    int64_t all = guest_number(info, "\ncmdstat_flushall:calls=");
+    int64_t one = guest_number(info, "\ncmdstat_flushdb:calls=");
+    freeReplyObject(info);
+    return has_replied ? (all > 0 ? all : 0) + (one > 0 ? one : 0) : -1;
+}
+
+/* A loss without a restart is called a flush only if the server has counted one. */
+static enum change_kind kind_of_loss(struct post *post)
+{
+    post->next.flushes = count_flushes(post);
+    bool has_flushed = post->last.flushes >= 0 && post->next.flushes > post->last.flushes;
+    return has_flushed ? CHANGE_FLUSH : CHANGE_LOSS;
+}
+
 /* Compares the server that has just taken a beat with the one that took the last. A quorum survives
  * a loss only if the server restarted, and then abstains. */
 static void compare(struct post *post, int64_t kept)
@@ -246,7 +269,7 @@ static void compare(struct post *post, int64_t kept)
         int fault = sentinels.setup.abstain_ms > 0 ? FAULT_LOSE_SERVER : FAULT_FLUSHALL;
         (void)record(post, next->address, sighting_of(CHANGE_LOSSY_RESTART, fault, from));
     } else if (lost) {
-        (void)record(post, next->address, sighting_of(CHANGE_LOSS, FAULT_FLUSHALL, from));
+        (void)record(post, next->address, sighting_of(kind_of_loss(post), FAULT_FLUSHALL, from));
     } else if (other_run || (post->broke && !knows_runs)) {
         enum change_kind kind = other_run ? CHANGE_RESTART : CHANGE_OUTAGE;
         (void)record(post, next->address, sighting_of(kind, FAULT_RESTART_SERVER, from));
@@ -364,6 +387,7 @@ static void identify(struct post *post)
         add_replicas(info);
     }
     freeReplyObject(info);
+    post->next.flushes = count_flushes(post);
 }
 
 static void notice_evictions(struct post *post)

@@ -5,7 +5,7 @@
  * need. INFO tells a restart from a new master at the same address.
  *
  * Each change becomes the note of the fault with the same effect. So the judge excuses what it
- * would excuse if the test had injected that fault. */
+ * would excuse if the test had injected that fault, except for two holders. */
 #ifndef LOOKOUT_H
 #define LOOKOUT_H
 

@@ -157,7 +157,8 @@ struct window quiet_part(const struct windows *disturbed, int64_t from, int64_t 
 /* The earliest fault that may have lost this key between these two instants; NULL if none. */
 const struct fault_note *loss_of(const struct court *court, int key, int64_t from, int64_t to);
 
-/* Adds the finding to the verdict. With a `loss`, it is excused by that. */
+/* Adds the finding to the verdict. With a `loss`, it is excused by that. But only a fault that the
+ * test has injected excuses two holders. */
 void find_unless_lost(struct court *court, const struct fault_note *loss, struct finding finding);
 
 /* --- reading.c */

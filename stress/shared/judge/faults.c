@@ -87,14 +87,20 @@ static int64_t fault_end(const struct history *history, const struct fault_note 
     return note->to >= note->from ? note->to : history->ended;
 }
 
+static bool may_have_lost(const struct court *court, const struct fault_note *note, int key,
+                          struct window span)
+{
+    return note->from <= span.to && fault_end(court->history, note) >= span.from &&
+           (key < 0 || (note->spared >> key & 1) == 0);
+}
+
 const struct fault_note *loss_of(const struct court *court, int key, int64_t from, int64_t to)
 {
     const struct fault_note *first = NULL;
     size_t count = windows_meet(&court->outside, from, to) != NULL ? court->loss_count : 0;
     for (size_t i = 0; i < count; i++) {
         const struct fault_note *note = court->losses[i];
-        if (note->from <= to && fault_end(court->history, note) >= from &&
-            (key < 0 || (note->spared >> key & 1) == 0) &&
+        if (may_have_lost(court, note, key, (struct window){from, to}) &&
             (first == NULL || note->from < first->from)) {
             first = note;
         }
@@ -102,12 +108,26 @@ const struct fault_note *loss_of(const struct court *court, int key, int64_t fro
     return first;
 }
 
+/* `loss` is only the earliest explanation. An injected fault may have followed it, or may be the
+ * very loss that was observed. */
+static bool is_injected(const struct court *court, const struct fault_note *loss,
+                        const struct finding *finding)
+{
+    const struct window span = {loss->from, finding->from};
+    bool is_found = loss->change == 0;
+    for (size_t i = 0; i < court->loss_count && !is_found; i++) {
+        const struct fault_note *note = court->losses[i];
+        is_found = note->change == 0 && may_have_lost(court, note, finding->key, span);
+    }
+    return is_found;
+}
+
 void find_unless_lost(struct court *court, const struct fault_note *loss, struct finding finding)
 {
-    if (loss != NULL) {
+    finding.change = loss != NULL ? loss->change : 0;
+    if (loss != NULL && (!is_two_holders(finding.kind) || is_injected(court, loss, &finding))) {
         finding.excused = finding.kind;
         finding.kind = FINDING_EXCUSED;
-        finding.change = loss->change;
     }
     find(court, &finding);
 }

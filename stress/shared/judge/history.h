@@ -208,6 +208,7 @@ enum plan { PLANS(PLAN) PLAN_COUNT };
     X(PLANNED, "planned-failover", "became the master in a planned failover") \
     X(FAILOVER, "unplanned-failover", "became the master in an unplanned failover") \
     X(LOSS, "data-loss", "lost data") \
+    X(FLUSH, "flush", "ran FLUSHALL or FLUSHDB, and lost data") \
     X(LOSSY_RESTART, "restart-with-loss", "restarted, and lost data")
 
 #define CHANGE(name, text, means) CHANGE_##name,

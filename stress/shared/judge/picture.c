@@ -77,11 +77,17 @@ static void paint_changes(struct painter *painter)
         char weight[VERDICT_LINE_MAX];
         verdict_name_change(verdict, i, name);
         verdict_weigh_change(verdict, i, weight);
-        fprintf(painter->out,
-                "<text x='%d' y='%.1f' font-weight='bold'>Event %d, %s</text>\n"
-                "<text x='%d' y='%.1f'>%s</text>\n",
-                LEFT, painter->y + 10, i + 1, name, LEFT + 20, painter->y + 10 + LANE, weight);
-        painter->y += 2 * LANE + (i + 1 == verdict->change_count ? LANE : 0);
+        fprintf(painter->out, "<text x='%d' y='%.1f' font-weight='bold'>Event %d, %s</text>\n",
+                LEFT, painter->y + 10, i + 1, name);
+        painter->y += LANE;
+
+        for (const char *clause = weight; *clause != '\0'; painter->y += LANE) {
+            size_t length = strcspn(clause, ";");
+            fprintf(painter->out, "<text x='%d' y='%.1f'>%.*s</text>\n", LEFT + 20, painter->y + 10,
+                    (int)length, clause);
+            clause += length + strspn(clause + length, "; ");
+        }
+        painter->y += i + 1 == verdict->change_count ? LANE : 0;
     }
 }
 

@@ -220,7 +220,8 @@ bool read_fault(struct court *court, const struct fault_note *note)
     }
     if (note->change > 0) {
         const struct change *change = &history->changes[note->change - 1];
-        verdict->changes[note->change - 1] = (struct judged_change){*change, *note, excuses, {0}};
+        verdict->changes[note->change - 1] =
+            (struct judged_change){.change = *change, .note = *note, .excuses = excuses};
         verdict->change_count = (int)larger(verdict->change_count, note->change);
         fails_over = fails_over || change->kind == CHANGE_FAILOVER;
     }

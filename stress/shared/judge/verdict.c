@@ -24,6 +24,11 @@ const char *finding_means(int kind)
     return means[kind];
 }
 
+bool is_two_holders(int kind)
+{
+    return kind >= FINDING_OVERLAP && kind <= FINDING_SEAT_TWICE && kind != FINDING_FALSE_HOLD;
+}
+
 uint64_t verdict_violations(const struct verdict *verdict)
 {
     uint64_t count = 0;
@@ -71,8 +76,11 @@ void verdict_add(struct verdict *verdict, const struct finding *finding)
     if (finding->kind == FINDING_EXCUSED) {
         verdict->excused[finding->excused]++;
     }
-    if (finding->kind == FINDING_EXCUSED && finding->change > 0) {
-        verdict->changes[finding->change - 1].explains[finding->excused]++;
+    if (finding->change > 0) {
+        struct judged_change *judged = &verdict->changes[finding->change - 1];
+        bool is_excused = finding->kind == FINDING_EXCUSED;
+        judged->explains[is_excused ? finding->excused : finding->kind]++;
+        judged->two_holders += !is_excused;
     }
     if (finding_bad(finding->kind) && verdict->lasted > 0) {
         double part = (double)(at - verdict->began) / (double)verdict->lasted;
@@ -459,10 +467,37 @@ static const char *why_it_excuses(const struct judged_change *judged)
     }
 }
 
+const char *change_advice(const struct judged_change *judged)
+{
+    if (judged->change.kind == CHANGE_EVICTION) {
+        return "set maxmemory-policy to noeviction";
+    }
+    if (!judged->excuses) {
+        return "";
+    }
+
+    switch (judged->change.kind) {
+    case CHANGE_LOSSY_RESTART:
+        return "set appendonly yes, and keep the server's dir on a lasting disk; "
+               "against a crash of the host, also set appendfsync always";
+    case CHANGE_FLUSH:
+        return "deny those commands to all users, with the ACL rules -flushall -flushdb";
+    case CHANGE_LOSS:
+        return "the test did not see why; against a restart, set appendonly yes; "
+               "against eviction, set maxmemory-policy to noeviction";
+    default:
+        return judged->note.fault == FAULT_FLUSHALL
+                   ? "the new master had none of the test's data; set appendonly yes on every "
+                     "server, and promote only a replica that has synced"
+                   : "no server setting prevents that; "
+                     "add ?replicas=N to the URL, where N counts all replicas";
+    }
+}
+
 static const char *why_it_excuses_nothing(const struct judged_change *judged)
 {
     if (judged->change.kind == CHANGE_EVICTION) {
-        return "eviction can delete a held lock; set maxmemory-policy to noeviction";
+        return "eviction can delete a held lock";
     }
     switch (judged->note.fault) {
     case FAULT_RESTART_SERVER:
@@ -490,19 +525,40 @@ static void name_short_leases(const struct verdict *verdict, char text[VERDICT_L
     }
 }
 
+static void count_effects(const struct judged_change *judged, char *text, size_t room)
+{
+    uint64_t excused = 0;
+    for (int kind = 0; kind < FINDING_COUNT; kind++) {
+        excused += judged->explains[kind];
+    }
+    excused -= judged->two_holders;
+
+    size_t length = 0;
+    if (judged->two_holders > 0) {
+        (void)snprintf(text, room, "explains %" PRIu32 " violation%s", judged->two_holders,
+                       judged->two_holders == 1 ? "" : "s");
+        length = strlen(text);
+    }
+    if (excused > 0 || length == 0) {
+        (void)snprintf(text + length, room - length, "%sexcuses %" PRIu64 " finding%s",
+                       length > 0 ? ", and " : "", excused, excused == 1 ? "" : "s");
+    }
+}
+
 void verdict_weigh_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX])
 {
     const struct judged_change *judged = &verdict->changes[index];
     bool planned = judged->change.kind == CHANGE_PLANNED;
-    uint64_t count = 0;
-    for (int kind = 0; kind < FINDING_COUNT; kind++) {
-        count += judged->explains[kind];
-    }
+    const char *advice = change_advice(judged);
+
     if (judged->excuses) {
-        snprintf(text, VERDICT_LINE_MAX, "excuses %" PRIu64 " finding%s: %s%s", count,
-                 count == 1 ? "" : "s", planned ? "the failover was " : "", why_it_excuses(judged));
+        char effects[80];
+        count_effects(judged, effects, sizeof effects);
+        snprintf(text, VERDICT_LINE_MAX, "%s: %s%s; %s", effects,
+                 planned ? "the failover was " : "", why_it_excuses(judged), advice);
     } else {
-        snprintf(text, VERDICT_LINE_MAX, "excuses nothing: %s", why_it_excuses_nothing(judged));
+        snprintf(text, VERDICT_LINE_MAX, "excuses nothing: %s%s%s", why_it_excuses_nothing(judged),
+                 advice[0] != '\0' ? "; " : "", advice);
         if (planned) {
             name_short_leases(verdict, text);
         }

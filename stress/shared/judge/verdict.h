@@ -111,7 +111,7 @@ struct finding {
     int key;        /* -1: none                   */
     int process;    /* whom it happened to; -1: nobody */
     int other;      /* who did it; -1: nobody     */
-    int change;     /* EXCUSED: the observed change that explains it, from 1; 0 = none */
+    int change;     /* the observed change that explains it, from 1; 0 = none */
     int verb;       /* enum verb: the call that broke the rule */
     int code;       /* of that call, or CODE_PENDING */
 };
@@ -121,7 +121,7 @@ enum {
     VERDICT_CODES = 16,      /* refusals and releases are counted up to this code */
     VERDICT_PARTS = 320,     /* of the run, all equally long                  */
     VERDICT_LIMITS = 8,
-    VERDICT_LINE_MAX = 256
+    VERDICT_LINE_MAX = 320
 };
 
 /* A renewed lease of this length outlasts the pause of a planned failover. */
@@ -132,7 +132,8 @@ struct judged_change {
     struct change change;
     struct fault_note note;
     bool excuses;                       /* it may have lost locks, and dlock cannot prevent that */
-    uint32_t explains[FINDING_COUNT];   /* by the kind that each finding would have had          */
+    uint32_t explains[FINDING_COUNT];   /* by the kind that each finding has or would have had   */
+    uint32_t two_holders;               /* those of them that are violations all the same        */
 };
 
 /* Of many spans, in microseconds. */
@@ -241,6 +242,9 @@ void verdict_print_finding(FILE *out, const struct verdict *verdict, int kind);
 void verdict_name_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX]);
 void verdict_weigh_change(const struct verdict *verdict, int index, char text[VERDICT_LINE_MAX]);
 
+/* The setting that prevents a loss of locks in this change; "" if the change can lose none. */
+const char *change_advice(const struct judged_change *judged);
+
 /* The name of a kind of change in the JSON. */
 const char *change_text(int kind);
 
@@ -257,6 +261,9 @@ void verdict_json(FILE *out, const struct verdict *verdict);
 /* Whether a finding breaks the word of the lock, and what it is, in words. */
 bool finding_bad(int kind);
 const char *finding_means(int kind);
+
+/* Does this kind of finding say that two clients held one lock, or one seat? */
+bool is_two_holders(int kind);
 
 /* Names the fences or the values that do not agree. False: this finding has none. */
 bool finding_numbers(const struct finding *finding, char *text, size_t size);

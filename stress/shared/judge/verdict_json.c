@@ -85,7 +85,7 @@ static void json_examples(FILE *out, const struct verdict *verdict)
                     ", \"b\": %" PRIu64 ", \"server_event\": %d}",
                     between, finding_texts[kind], finding->key, finding->process, finding->other,
                     finding->from - verdict->began, finding->to - verdict->began, finding->a,
-                    finding->b, finding->kind == FINDING_EXCUSED ? finding->change - 1 : -1);
+                    finding->b, finding->change - 1);
             between = ",";
         }
     }
@@ -109,7 +109,8 @@ static void json_change(FILE *out, const struct verdict *verdict, int index)
             between = ", ";
         }
     }
-    fprintf(out, "}}");
+    fprintf(out, "}, \"two_holders\": %" PRIu32 ", \"advice\": \"%s\"}", judged->two_holders,
+            change_advice(judged));
 }
 
 static void json_changes(FILE *out, const struct verdict *verdict)
