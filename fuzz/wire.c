@@ -578,6 +578,7 @@ static void factory_try(struct fuzz_input input)
         dice_repeat(rest, listing_case, 1, MODEL_CASES);
     } else if (sign == '@') {
         dice_repeat(rest, trust_case, 1, MODEL_CASES);
+        dice_repeat(rest, trust_password_case, 1, MODEL_CASES);
     } else if (sign == '/') {
         late_try(rest);
     } else {

@@ -31,6 +31,7 @@ struct sites {
     struct mock mock;
     struct site all[MOCK_ADDRESSES];
     bool have_ids;
+    bool may_hold;        /* the client holds a lock, or owes its release         */
     const char *name;     /* a digit for each of its addresses; "" = lookups fail */
     int64_t lookup_ms;
     int64_t lookup_began_at;
@@ -195,7 +196,8 @@ static inline const char *site_error(enum site_kind kind, bool is_about_lock)
     return is_about_lock && for_locks[kind] != NULL ? for_locks[kind] : for_all[kind];
 }
 
-/* Whatever has happened, a server to which no lookup has ever led must get no acquire. */
+/* Whatever has happened, a server to which no lookup has ever led must get no acquire. An address
+ * that no recent lookup has given gets the password only for a lock. */
 static void site_serve(struct mock *mock, struct mock_link *link, const struct fuzz_reply *words,
                        char letter)
 {
@@ -203,6 +205,7 @@ static void site_serve(struct mock *mock, struct mock_link *link, const struct f
     const struct site *site = &sites->all[link->address];
     sites->is_known[site->server] |= site_is_listed(sites, link);
     FUZZ_CHECK(letter != 'a' || sites->is_known[site->server]);
+    FUZZ_CHECK(!fuzz_word_is(words, 0, "AUTH") || site_is_listed(sites, link) || sites->may_hold);
 
     const bool is_about_lock = strchr("aer", letter) != NULL;
     const char *error = site_error(site->kind, is_about_lock);
