@@ -1,11 +1,8 @@
 /* A connection ends while a program only holds renewed locks. The holder must learn soon whether
  * the server still has them, and connections that keep ending must cause little work. */
-#include "tests/engine/cluster/cluster.h"
-#include "tests/engine/quorum/quorum.h"
+#include "tests/engine/renewal/setups.h"
 
 enum {
-    SECOND = 1000,
-    MINUTE = 60 * SECOND,
     WINDOW = SECOND + SETTLE,   /* from the server's return to the loss */
     MANY = 50000
 };
@@ -14,45 +11,6 @@ enum {
 #define LONG (&(dlock_options){.expiry_ms = HOUR, .auto_renew = true, .no_fence = true})
 
 /* --------------------------------------------------------------------------------------- scenes */
-
-static void single_build(void)
-{
-    quorum_begin(".", 1);
-}
-
-static void sentinels_build(void)
-{
-    static const struct model_master master = {"led", "s0", 6379, 0};
-    quorum_begin("....", 0);
-    world_switches(on(0))->watched = true;
-    for (int i = 1; i < the_world.server_count; i++) {
-        server_at(i)->sentinel = true;
-        world_switches(on(i))->master = &master;
-    }
-    join("redis+sentinel://s1:6379,s2:6379,s3:6379/led", NULL);
-}
-
-static void masters_build(void)
-{
-    cluster_begin(1);
-}
-
-static void quorum_build(void)
-{
-    quorum_begin("...", 0);
-    join(NULL, &(dlock_config){.abstain_ms = DLOCK_NO_ABSTAIN});
-}
-
-struct setup {
-    void (*build)(void);
-    const char *dies;      /* for strike(): the servers that "k" depends on */
-    const char *returns;
-};
-
-static const struct setup single = {single_build, "k", "y"};
-static const struct setup sentinels = {sentinels_build, "k...", "y..."};
-static const struct setup masters = {masters_build, ".k....", ".y...."};
-static const struct setup quorum = {quorum_build, ".kk", ".yy"};
 
 /* The factory's last call is for a key that another master of a cluster has. */
 static struct call *holder_on(const struct setup *setup, bool has_inbox)

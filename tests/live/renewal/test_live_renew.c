@@ -616,7 +616,7 @@ TEST(a_lock_outlives_its_connections, LIVE_CLOSED)
     live_end(live);
 }
 
-/* With its data: renewed there. Without: lost, soon, and not made again. */
+/* With its data: renewed there. Without: lost, soon, because only a fenced lock is put back. */
 TEST(a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost, LIVE_CLOSED)
 {
     struct live *live = live_of(state);
@@ -624,6 +624,7 @@ TEST(a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost, LIVE_CLO
         for (int kept = 1; kept >= 0; kept--) {
             FRESH(struct losses, losses);
             dlock_options options = renewed(3600, &losses);
+            options.no_fence = kept == 0;
             FRESH(dlock_lock, lock);
             assert_yes(take(live, mode, &lock, "k", &options), &lock);
             server_restart(&live->server, kept == 1, NULL);
@@ -653,6 +654,7 @@ TEST(a_restart_is_noticed_long_before_the_next_renewal, LIVE_CLOSED)
         for (int has_inbox = 0; has_inbox < 2; has_inbox++) {
             FRESH(struct losses, losses);
             dlock_options options = renewed(3600000, &losses);
+            options.no_fence = true;   /* so that it is not put back */
             FRESH(dlock_lock, lock);
             live_reopen(live, live->server.url, patient_config());
             server_do(&live->server, "ACL SETUSER default %ssubscribe", has_inbox ? "+" : "-");
