@@ -102,6 +102,7 @@ static void holder_beats_waiter(const struct setup *setup)
 
     the_crowd.stopped[HOLDER] = true;
     crash(setup);
+    (void)seen_next(ASK);
     run(GRACE - PAUSE);
     holder_continues();
     assert_is_back(home(setup), holder);
@@ -284,6 +285,9 @@ TEST(a_break_before_a_restart_that_keeps_the_data_is_final)
 
     several_kill(0);
     several_start(0);
+    world_hold(on(0), "other", 1);   /* once a key has expired, the lock may have done so too */
+    run(SETTLE);
+    assert_string_equal(world_holder(on(0), "other"), "");
     holder_continues();
     assert_stays_lost(on(0), holder);
     servers_end();
@@ -324,6 +328,9 @@ TEST(a_young_master_after_a_failover_in_a_cluster_gets_no_lock)
 {
     struct call *holder = holder_on(&masters, PLAIN);
     const int heir = HOME + 3;
+    several_cut(HOME, ANY_SIDE);   /* so the two masters' connections have different numbers */
+    run(5 * SECOND);
+
     the_crowd.stopped[HOLDER] = true;
     world_flush(on(HOME));
     several_kill(HOME);
