@@ -123,7 +123,7 @@ static inline void patient_persistence(struct patient *patient)
         patient_expect(patient, "persistence", may_be_safe ? LEVEL_WARNING : LEVEL_PROBLEM,
                        "abstain_ms=0");
     } else if (!appends || (rewrites > 0 && is_unsaved)) {
-        patient_expect(patient, "persistence", LEVEL_WARNING, "a restart frees");
+        patient_expect(patient, "persistence", LEVEL_WARNING, "a restart can free");
     } else {
         const bool is_bad = strcmp(loss, "30 s") == 0 || strcmp(loss, "unknown") == 0;
         patient_expect(patient, "persistence", warning_if(is_bad), loss);

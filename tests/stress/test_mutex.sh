@@ -233,7 +233,7 @@ check "a server of the user's: nothing was done to it" unharmed
 check "a server of the user's: no event" json server_events '\[\]'
 leaves_nothing "a server of the user's"
 
-# A single server needs no right of the last line.
+# A single server works without the rights of the last line.
 sed -n '/^ *+info /d; /^    ACL SETUSER locker reset/,/^$/p' docs/operations.md | tr '\n' ' ' |
     redis >/dev/null
 locker="unix://locker:password@$socket?prefix=orders:"

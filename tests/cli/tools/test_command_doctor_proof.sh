@@ -186,7 +186,7 @@ sets maxmemory 1gb maxmemory-policy allkeys-lru appendonly no
 doctor "$master"
 check 'a replica evicts: a problem' \
     eval 'on_replica problem eviction && says "exclusion: at risk" && is "$status" 2'
-check 'a replica has no persistence: a warning' on_replica warning persistence 'restart frees'
+check 'a replica has no persistence: a warning' on_replica warning persistence 'can free'
 doctor "$master" --json
 check 'JSON names that replica' grep -q "\"eviction\", .*\"server\": \"${replica#redis://}\"" "$out"
 sets replica-priority 0
