@@ -180,14 +180,62 @@ TEST(sharers_return_to_their_seats)
     }
 }
 
-TEST(a_sharer_whose_seat_was_taken_has_lost)
+/* Two sharers, of which only the second is back after a crash. */
+static void one_sharer_returns(struct call **first, struct call **second)
 {
-    struct call *first = holder_on(&single, LONG(.holders = 2));
-    struct call *second = holder_in(RIVAL, LONG(.holders = 2));
+    *first = holder_on(&single, LONG(.holders = 2));
+    *second = holder_in(RIVAL, LONG(.holders = 2));
     run(5 * SECOND);
     the_crowd.stopped[HOLDER] = true;
     crash(&single);
     run(PAUSE);
+}
+
+TEST(a_sharer_returns_after_another_has_come_and_gone)
+{
+    struct call *first;
+    struct call *second;
+    one_sharer_returns(&first, &second);
+    release(second);
+
+    holder_continues();
+    assert_int_equal(first->lost, 0);
+    crowd_check_sharer(on(0), &first->lock, "k");
+    servers_end();
+}
+
+TEST(a_shared_lock_that_was_deleted_stays_deleted)
+{
+    struct call *first;
+    struct call *second;
+    one_sharer_returns(&first, &second);
+    ghost_run(on(0), "return redis.call('DEL', KEYS[1])", "k", "", "");
+
+    holder_continues();
+    assert_stays_lost(on(0), first);
+    servers_end();
+}
+
+TEST(a_ticket_from_a_snapshot_is_not_served_again)
+{
+    static const char enqueues[] = "return redis.call('ZADD', KEYS[2], 1, ARGV[1] .. ARGV[2])";
+    for (int holders = 0; holders <= 2; holders += 2) {
+        struct call *holder = late_holder(LONG(.holders = holders));
+        ghost_run(on(0), enqueues, "k", dlock_owner(&holder->lock), holders > 0 ? " 9 s2" : " 9 g");
+        assert_non_null(world_helper(on(0), "k", "queue"));
+
+        holder_continues();
+        assert_int_equal(holder->lost, 0);
+        assert_null(world_helper(on(0), "k", "queue"));
+        servers_end();
+    }
+}
+
+TEST(a_sharer_whose_seat_was_taken_has_lost)
+{
+    struct call *first;
+    struct call *second;
+    one_sharer_returns(&first, &second);
 
     struct call *newcomer = newcomer_takes(LONG(.holders = 2));
     holder_continues();
