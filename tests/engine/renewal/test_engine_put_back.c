@@ -486,6 +486,23 @@ TEST(a_process_that_finds_the_server_loading_waits)
     servers_end();
 }
 
+TEST(a_connection_that_ends_while_the_server_loads_spares_no_wait)
+{
+    single_build();
+    strike("y");
+    run(10 * SECOND);
+    several_answer(0, ASK, SAYS_LATER)->times = 0;
+    struct call *call = ask_for(0, PATIENT);
+    run(SETTLE);
+
+    several_cut(0, ANY_SIDE);
+    run(SETTLE);
+    the_world.fault_count = 0;
+    assert_false(within(GRACE, call));
+    assert_succeeds(2 * PAUSE, call);
+    servers_end();
+}
+
 TEST(a_young_server_that_is_busy_once_causes_no_wait)
 {
     single_build();
