@@ -93,6 +93,69 @@ TEST(half_of_the_masters_must_be_in_touch)
     }
 }
 
+/* HOME pings the other masters only when half of the default node timeout has passed. */
+enum { PING_MS = 7500 };
+static int64_t last_pong_at;
+static bool is_partitioned;
+
+static void slow_bus_run(struct world *world)
+{
+    const int viewed = world->viewed;
+    const int64_t clock_ms = server_now_us(on(HOME)) / 1000;
+    const int64_t quiet_ms = world->now - last_pong_at;
+    const bool has_pinged = quiet_ms > PING_MS;
+    for (int i = 0; i < world->server_count; i++) {
+        links[i].pong_received_ms = clock_ms - (has_pinged && !is_partitioned ? 0 : quiet_ms);
+        links[i].ping_sent_ms = has_pinged && is_partitioned ? clock_ms - quiet_ms + PING_MS : 0;
+    }
+    on(viewed);
+}
+
+static struct call *holder_before_silence(int64_t lease_ms, bool partitions)
+{
+    (void)begin(NULL, PONGS, PONGS);
+    struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = lease_ms, .auto_renew = true});
+    run(3000);
+
+    last_pong_at = the_world.now - 500;
+    is_partitioned = partitions;
+    the_world.judge = slow_bus_run;
+    silence_the_replica();
+    return holder;
+}
+
+TEST(a_short_lease_outlasts_the_wait_for_a_pong)
+{
+    static const int64_t leases[] = {2000, 5000, 10000};
+    for (size_t i = 0; i < COUNT(leases); i++) {
+        struct call *holder = holder_before_silence(leases[i], false);
+        const int renewals = seen_count(EXTEND);
+        run(2 * PING_MS);
+        assert_int_equal(holder->lost, 0);
+        assert_in_range(seen_count(EXTEND) - renewals, 3, 2 * PING_MS / DLOCKI_ASK_AGAIN_MS);
+        servers_end();
+    }
+}
+
+TEST(in_a_partition_no_renewal_reaches_the_node_timeout)
+{
+    struct call *holder = holder_before_silence(10000, true);
+    while (holder->lost == 0) {
+        assert_true(the_world.now + dlock_remaining_ms(&holder->lock) < last_pong_at + 2 * PING_MS);
+        run(SETTLE);
+    }
+    servers_end();
+}
+
+/* A failover after it would lose the rest of the lease, which the caller relies on. */
+TEST(only_a_renewal_counts_in_part)
+{
+    struct call *holder = holder_before_silence(5000, false);
+    run(4000);
+    assert_no(dlock_extend(&holder->lock, AGES), &holder->lock, DLOCK_UNREACHABLE);
+    servers_end();
+}
+
 /* The other masters reply before ours learns that they have replaced it. */
 TEST(no_word_counts_just_after_a_partition_has_healed)
 {
