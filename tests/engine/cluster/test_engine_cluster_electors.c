@@ -140,8 +140,11 @@ TEST(a_short_lease_outlasts_the_wait_for_a_pong)
 TEST(in_a_partition_no_renewal_reaches_the_node_timeout)
 {
     struct call *holder = holder_before_silence(10000, true);
+    const int64_t confirmed_until = the_world.now + dlock_remaining_ms(&holder->lock);
     while (holder->lost == 0) {
-        assert_true(the_world.now + dlock_remaining_ms(&holder->lock) < last_pong_at + 2 * PING_MS);
+        const int64_t least_timeout_ms = 2 * dlocki_least(the_world.now - last_pong_at, PING_MS);
+        assert_true(the_world.now + dlock_remaining_ms(&holder->lock) <=
+                    dlocki_most(confirmed_until, last_pong_at + least_timeout_ms));
         run(SETTLE);
     }
     servers_end();

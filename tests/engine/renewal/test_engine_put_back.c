@@ -458,6 +458,18 @@ TEST(a_shorter_wait_with_fail_open_gets_the_lock)
     servers_end();
 }
 
+TEST(later_keys_follow_the_options_of_their_call)
+{
+    static const char *const keys[] = {"a", "k"};
+    static dlock_lock locks[2];
+    scene_on(&single);
+    crash(&single);
+    assert_true(dlock_acquire_all(the_crowd.factories[RIVAL], locks, keys, 2,
+                                  WITH(.wait_ms = GRACE / 2, .fail_open = true)));
+    assert_string_equal(world_holder(on(0), "k"), dlock_owner(&locks[1]));
+    servers_end();
+}
+
 TEST(a_process_that_began_in_the_outage_waits_if_it_has_the_time)
 {
     for (int has_time = 0; has_time < 2; has_time++) {
