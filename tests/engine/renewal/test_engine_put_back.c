@@ -148,6 +148,26 @@ TEST(a_lock_is_put_back_with_its_label_and_its_job)
     servers_end();
 }
 
+TEST(a_break_reaches_an_adopter_that_has_put_its_lock_back)
+{
+    for (int holders = 0; holders <= 2; holders += 2) {
+        static dlock_lock adopted;
+        struct call *giver = holder_on(&single, LONG(.holders = holders));
+        assert_true(dlock_adopt(the_crowd.factories[RIVAL], &adopted, "k",
+                                dlock_owner(&giver->lock), LONG(.holders = holders)));
+        dlock_forget(&giver->lock);
+        run(5 * SECOND);
+
+        crash(&single);
+        run(3 * SECOND);
+        assert_true(dlock_is_acquired(&adopted));
+        ghost_run(on(0), SCRIPT_TEXT(BREAK), "k", "", "");
+        run(SETTLE);
+        assert_false(dlock_is_acquired(&adopted));
+        servers_end();
+    }
+}
+
 TEST(a_delayed_release_puts_the_lock_back_for_its_delay)
 {
     struct call *holder = late_holder(PLAIN);

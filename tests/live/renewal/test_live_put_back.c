@@ -109,6 +109,19 @@ TEST(a_lock_that_was_deleted_after_the_restart_stays_deleted, LIVE)
     live_end(live);
 }
 
+/* Such a server has the last renewal, so a lock that is still valid has not expired there. */
+TEST(with_appendonly_a_deleted_lock_stays_deleted_although_other_keys_expire, LIVE)
+{
+    struct live *live = live_of(state);
+    server_restart(&live->server, false, (const char *[]){"--appendonly", "yes", NULL});
+    store_lock(live, AMPLE_MS);
+    server_do(&live->server, "DEL k");
+    server_do(&live->server, "SET other 1 PX 1");
+    server_soon(&live->server, "EXISTS other", 0);
+    assert_int_equal(extend(live, YOUNG_MS), 0);
+    live_end(live);
+}
+
 TEST(a_fence_key_of_another_type_hides_any_rival, LIVE)
 {
     struct live *live = live_of(state);
