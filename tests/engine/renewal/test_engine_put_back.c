@@ -469,6 +469,36 @@ TEST(a_shorter_wait_names_the_restart)
     servers_end();
 }
 
+TEST(a_lock_that_is_back_is_busy_at_once_and_other_keys_still_wait)
+{
+    holder_on(&single, PLAIN);
+    crash(&single);
+    run(PAUSE);
+    struct call *call = ask_for(RIVAL, ONCE);
+    assert_fails(SETTLE, call, DLOCK_BUSY);
+    assert_false(within(GRACE / 2, crowd_acquire(&the_crowd, RIVAL, "other", ONCE)));
+    servers_end();
+}
+
+TEST(a_writer_does_not_queue_until_all_readers_can_be_back)
+{
+    struct call *late = holder_on(&single, LONG(.holders = DLOCK_SHARED));
+    struct call *early = newcomer_takes(LONG(.holders = DLOCK_SHARED));
+    struct call *writer = ask_for(RIVAL, PATIENT);
+    run(5 * SECOND);
+    the_crowd.stopped[HOLDER] = the_crowd.stopped[RIVAL] = true;
+    crash(&single);
+    run(PAUSE);
+
+    the_crowd.stopped[RIVAL] = false;
+    run(PAUSE);
+    release(early);
+    holder_continues();
+    assert_int_equal(late->lost + writer->told, 0);
+    assert_hands_over(2 * GRACE, late, writer);
+    servers_end();
+}
+
 TEST(a_shorter_wait_with_fail_open_gets_the_lock)
 {
     scene_on(&single);
