@@ -61,11 +61,21 @@ public:
         socket_url(socket_.c_str(), url);
         port_ = tcp ? port_find() : 0;
         url_ = tcp ? "redis://127.0.0.1:" + std::to_string(port_) : url;
-        std::vector<std::string> words = options;
-        words.insert(words.begin(),
-                     {"--port", std::to_string(port_), "--bind", "127.0.0.1", "--unixsocket",
-                      socket_, "--dir", directory_, "--save", "", "--appendonly", "no"});
-        pid_ = redis_start(path, pointers(under).data(), pointers(words).data());
+        under_ = under;
+        words_ = options;
+        words_.insert(words_.begin(),
+                      {"--port", std::to_string(port_), "--bind", "127.0.0.1", "--unixsocket",
+                       socket_, "--dir", directory_, "--save", "", "--appendonly", "no"});
+        return launch();
+    }
+
+    void crash() { process_kill(&pid_); }
+
+    /* Starts it again after crash(), at the same address. The result is that of start(). */
+    bool launch()
+    {
+        const char *path = directory_.c_str();
+        pid_ = redis_start(path, pointers(under_).data(), pointers(words_).data());
         if (redis_wait(&pid_, socket_.c_str(), &interrupted)) {
             return true;
         }
@@ -111,6 +121,8 @@ private:
     std::string socket_;
     std::string url_;
     std::string error_;
+    std::vector<std::string> under_;
+    std::vector<std::string> words_;
 };
 
 /* A field of INFO, such as "redis_version"; "" = not there. */
