@@ -1,5 +1,6 @@
 /* Runs the processes and the faults until the time is over. */
 #include "stress/mutex/run.h"
+#include "stress/mutex/faults/crashes.h"
 #include "stress/mutex/monitor/pulse.h"
 #include "stress/mutex/settings.h"
 #include "stress/shared/program/program.h"
@@ -7,6 +8,7 @@
 #include "stress/shared/servers/link.h"
 #include "stress/shared/workers/sweep.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -112,7 +114,18 @@ static bool has_violation(void)
 {
     const struct history history = {.setup = setup_of_servers(), .replicated = run.replicated};
     int64_t since = atomic_load(&run.work.witness->suspect_since);
-    return since != 0 && !nemesis_may_excuse(run.nemesis, &history, since);
+    return crashes_have_violation() ||
+           (since != 0 && !nemesis_may_excuse(run.nemesis, &history, since));
+}
+
+static bool start_crashes(void)
+{
+    bool is_wanted = run.origin == ORIGIN_SERVER && run.faults[FAULT_LOSE_SERVER];
+    if (is_wanted && !crashes_start(run.work.witness)) {
+        complain("no new process: %s", strerror(errno));
+        return false;
+    }
+    return true;
 }
 
 /* Near its end nothing is broken any more: whatever happened before, everybody is served again. */
@@ -120,10 +133,10 @@ bool run_processes(void)
 {
     int64_t lasts_us = settings.seconds * 1000000;
     int64_t calm_us = lasts_us / 4 < CALM_MS * 1000 ? lasts_us / 4 : CALM_MS * 1000;
-    bool good = true;
     bool calm = false;
     atomic_store(&run.work.witness->faulty, memchr(run.faults, true, FAULT_COUNT) != NULL);
     run.began = now_us();
+    bool good = start_crashes();
     for (int self = 0; self < run.work.processes && good; self++) {
         good = crew_start(&run.crew, self);
     }
@@ -150,6 +163,7 @@ bool run_processes(void)
     run.ended = now_us();
     crew_end(&run.crew);
     clear_progress();
+    good = crashes_stop(&run.crew, good && !run.failed_fast) && good;
     const struct sweep_signs signs = {is_interrupted, pulse_has_paused};
     for (int key = 0; good && key < run.work.keys; key++) {
         if (!worker_sweep(&run.work, key, &signs)) {

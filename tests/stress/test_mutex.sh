@@ -132,6 +132,7 @@ check 'all faults: says how far it is' says ' of 8 s: '
 check 'all faults: JSON' json_parses "$work/json"
 check 'all faults: JSON: no name twice' json_names_differ "$work/json"
 check 'all faults: JSON: good' json verdict '"good"'
+check 'all faults: locks were put back after a crash' json put_back '[1-9][0-9]*'
 check 'all faults: SVG' xml_closes "$work/svg"
 check 'all faults: SVG: is one' grep -q '<svg ' "$work/svg"
 check 'all faults: SVG: the verdict' svg_has_the_verdict
@@ -391,6 +392,13 @@ check 'an extend sends the first lease: holders see it' json overlong '[1-9][0-9
 broken 'extends add up' "s/'PEXPIRE', lock_key, expiry)/'PEXPIRE', lock_key, expiry + left)/" \
     --seconds 40 --fail-fast --faults none
 check 'extends add up: holders see it' json overdrawn '[1-9][0-9]*'
+crash='--seconds 40 --fail-fast --faults lose-server --processes 1 --hold-us 20000'
+# shellcheck disable=SC2086 # words
+broken 'no lock is put back' 's/&& dlocki_may_put_back(node, lock)/\&\& false/' $crash
+check 'no lock is put back: the crashes show it' json not_put_back 1
+# shellcheck disable=SC2086 # words
+broken 'no rival waits after a crash' 's/&& !dlocki_skips_grace(node, lock)/\&\& false/' $crash
+check 'no rival waits after a crash: the crashes show it' json '(early_rivals|not_put_back)' 1
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -85,7 +85,10 @@ enum manner {
     X(WATCHED, "with_on_lost", "acquires with on_lost") \
     X(ON_LOST, "on_lost", "calls of on_lost") \
     X(THREAD, "thread_acquires", "acquires by further threads on a factory") \
-    X(DRILL, "cut_off", "calls were cut off from all servers, on purpose")
+    X(DRILL, "cut_off", "calls were cut off from all servers, on purpose") \
+    X(CRASH, "crashes", "crashes of a further server, beside six renewed locks") \
+    X(PUT_BACK, "put_back", "of those locks were put back") \
+    X(LATE_HOLDER, "late_holders", "were missing after the first second, which is no violation")
 
 #define CALL(name, text, means) CALL_##name,
 enum call_kind { CALLS(CALL) CALL_KINDS };

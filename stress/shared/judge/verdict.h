@@ -18,6 +18,7 @@
     X(CROWDED, "crowded", "more holders than the limit", true) \
     X(SEAT_TWICE, "seats_twice", "two holders on one seat", true) \
     X(WRONG_SEAT, "wrong_seats", "a seat outside the limit", true) \
+    X(EARLY_RIVAL, "early_rivals", "a rival got a held lock within 1 s of a restart", true) \
     X(DEGRADED, "degraded", "fail_open applied although the server worked", true) \
     X(SPLIT_FENCE, "split_fences", "two sharers had different fences", true) \
     X(FENCE, "fences", "a fence did not grow", true) \
@@ -33,6 +34,7 @@
     X(OVERDRAWN, "overdrawn", "a lock lasted longer than its holder had asked for", true) \
     X(WRONG_OWNER, "wrong_owners", "an extend succeeded for an owner without the lock", true) \
     X(UNCONFIRMED, "unconfirmed", "a holder had a lease that too few servers could confirm", true) \
+    X(NOT_PUT_BACK, "not_put_back", "a renewed lock did not survive a restart", true) \
     X(EXPIRED, "expired", "a renewed lock expired during planned maintenance", true) \
     X(OVERTAKEN, "overtaken", "a waiter was overtaken", true) \
     X(STARVED, "starved", "a waiter was not served in time", true) \
