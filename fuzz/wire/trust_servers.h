@@ -33,6 +33,7 @@ struct sites {
     bool have_ids;
     bool may_hold;        /* the client holds a lock, or owes its release         */
     const char *name;     /* a digit for each of its addresses; "" = lookups fail */
+    bool has_no_thread;   /* so each lookup blocks                                */
     int64_t lookup_ms;
     int64_t lookup_began_at;
     char owners[MOCK_ADDRESSES][DLOCKI_OWNER_LENGTH];   /* of the key "held", on each server */
@@ -75,6 +76,10 @@ static void *site_lookup_begin(void *context, const char *host, int port)
 {
     struct sites *sites = (struct sites *)context;
     FUZZ_CHECK(strcmp(host, "db") == 0 && port == 6379 && sites->lookup_began_at == 0);
+    if (sites->has_no_thread) {
+        return NULL;
+    }
+
     sites->lookup_began_at = sites->mock.world.now;
     return &sites->lookup_began_at;
 }
