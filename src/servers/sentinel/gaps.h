@@ -22,7 +22,7 @@ static void dlocki_gap_end(dlocki_sentinel *sentinel)
 static int64_t dlocki_repeat_due(const dlocki_sentinel *sentinel)
 {
     const dlocki_link *link = &sentinel->link;
-    bool can_repeat = dlocki_is_up(link) && dlocki_has_room_for_question(link);
+    bool can_repeat = dlocki_is_up(link) && dlocki_has_room_for_question(sentinel);
     return can_repeat && sentinel->repeats_left > 0 ? sentinel->repeat_at : DLOCKI_NEVER;
 }
 
