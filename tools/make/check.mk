@@ -5,7 +5,7 @@
 #   million. Each variant of the header's macros gets one compiler.
 # - `lint` leaves gcc's optimizer to the release programs where it can.
 # - The simulator runs 400 plain lives, 120 with TLS, 100 with one address, 40 with a hot key, 200
-#   with one fault, and 300 of each other kind.
+#   with one fault, and 300 of each other kind. A third of those with restarts have TLS.
 # - `test-programs` runs 60 programs per sanitizer, and `test-cxx` two of its six variants.
 # - `test-releases` builds the first release, and the newest before the current version.
 # - Each fuzzer tries at most 2,000 inputs, with a fixed seed.
@@ -64,6 +64,8 @@ CHECK_COMPUTING := \
     'one-address: build/release/sim --seeds 100 --one-address' \
     'hot: build/release/sim --seeds 40 --hot' \
     'one-fault: build/release/sim --seeds 200 --one-fault' \
+    'restarts: build/release/sim --seeds 200 --restarts --put-backs 1' \
+    'tls-restarts: build/release/sim --seeds 100 --restarts --tls --put-backs 1' \
     'plain: build/release/sim --seeds 400 --plain' \
     --computing '$(CHECK_REST)' tests/building/manual/commands.sh $(CHECK_REST_COMPUTING) \
     --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \

@@ -19,7 +19,7 @@ model=
 # The suites that there are, from the cheapest to the dearest.
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*/test_*.c names sim \
-        sentinels sim_shared sim_cluster sim_quorum sim_healing sim_planned \
+        sentinels sim_shared sim_cluster sim_quorum sim_healing sim_planned sim_restarts \
         "$here"/tests/live/*/test_*.c cxx lua54 unload kqueue replay mutex compile \
         standards guest; do
         suite=${file##*/test_}
@@ -171,6 +171,7 @@ build_simulator() {
         script sim "$start 1000" &&
         script sentinels "$start 1000 --sentinels" &&
         script sim_planned "$start 500 --sentinels --faults planned-failover,rolling-restart" &&
+        script sim_restarts "$start 600 --restarts" &&
         script sim_shared "$start 200 --shared" &&
         script sim_cluster "$start 200 --cluster" &&
         script sim_quorum "$start 200 --quorum 5" &&

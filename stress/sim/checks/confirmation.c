@@ -17,8 +17,8 @@
  *
  * In all lives, a missing replica may delay a write by one WAIT and by the wait for the electors.
  * That excuses no loss of a renewed lock whose lease outlasts this delay, unless a fault also keeps
- * the electors from vouching. The numbers are repeated here, so that a change of the library shows.
- */
+ * the electors from vouching. If the one fault of a life is harmless, a lease of 2 s is enough. The
+ * numbers are repeated here, so that a change of the library shows. */
 #include "stress/sim/checks/confirmation.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/judge.h"
@@ -36,6 +36,7 @@ enum {
     ASKS_US = 250000,   /* between two questions to the electors */
     PATIENCE_US = 1750000,   /* a write waits this long for the electors */
     VETO_US = 2000000,   /* a leader's reply outweighs the other sentinels for this time */
+    KEPT_MS = 2000,   /* a harmless fault costs no renewed lock with such a lease */
     CUT_US = 2000000,   /* pongs that are overdue for this time show a partition */
     REJOIN_US = 5000000   /* after that, a connection trusts no elector for this time */
 };
@@ -89,10 +90,12 @@ bool awaits_all_replicas(const struct client *client)
     return client->replicas > 0 && client->replicas == replica_count(client->world);
 }
 
-/* A sentinel that denies SENTINEL MASTER counts as vouching. */
+/* A sentinel that denies SENTINEL MASTER counts as vouching. put_backs.c judges a restart. */
 static bool is_guarded(const struct client *client)
 {
-    return client->world->one_fault.stands && has_default(client) && !client->no_epoch;
+    const struct world *world = client->world;
+    return world->one_fault.stands && !world->restarts.stand && has_default(client) &&
+           !client->no_epoch;
 }
 
 /* --------------------------------------------------------------------------------------- delays */
@@ -193,6 +196,19 @@ void judge_confirmed_acquire(struct world *world, const struct hand *hand, bool 
         !is_troubled(world, hand, hand->began_at)) {
         find(world, "client %d.%d gets no lock, although the fault is harmless", client->number,
              hand->number);
+    }
+}
+
+/* Until the electors have replied, a renewal counts up to the earliest time for a failover. */
+void judge_confirmed_loss(struct world *world, const struct hand *hand)
+{
+    const struct client *client = hand->client;
+    const dlock_options *options = &hand->options;
+    const bool is_renewed = hand->doing == HOLDING && hand->renews && options->max_hold_ms == 0;
+    if (one_fault_is_harmless(world) && has_default(client) && is_renewed && !client->hurries &&
+        options->expiry_ms - options->margin_ms >= KEPT_MS) {
+        find(world, "client %d.%d lost its renewed lock, although the fault is harmless",
+             client->number, hand->number);
     }
 }
 

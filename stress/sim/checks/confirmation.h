@@ -35,6 +35,9 @@ void confirmation_note_belief(struct hand *hand);
 /* The hand's lock is valid, and a failover has lost it. */
 void judge_unconfirmed(struct world *world, struct hand *hand);
 
+/* The hand has lost its lock. */
+void judge_confirmed_loss(struct world *world, const struct hand *hand);
+
 /* An acquire has ended. */
 void judge_confirmed_acquire(struct world *world, const struct hand *hand, bool answer);
 

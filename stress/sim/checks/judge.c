@@ -26,6 +26,7 @@
 #include "stress/sim/faults/passwords.h"
 #include "stress/sim/faults/slew.h"
 #include "stress/sim/checks/confirmation.h"
+#include "stress/sim/checks/put_backs.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -486,6 +487,7 @@ void judge_told(struct hand *hand, enum doing was, bool answer)
     if (was == ASKING && answer) {
         judge_grant(world, hand);
     } else if (was == ASKING && hand->asks == ASKS_ONE) {
+        judge_deferred_acquire(world, hand, why->code);
         judge_refusal(world, hand, why->code);
     }
     judge_lease_after_call(world, hand, was, answer);

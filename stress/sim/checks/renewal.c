@@ -10,6 +10,7 @@
 #include "stress/sim/world/server.h"
 #include "stress/sim/faults/slew.h"
 #include "stress/sim/checks/confirmation.h"
+#include "stress/sim/checks/put_backs.h"
 #include "stress/sim/world/world.h"
 #include "stress/sim/faults/quorum_restart.h"
 
@@ -49,7 +50,11 @@ void judge_belief(struct world *world, struct hand *hand)
     if (lock_valid_until(hand) <= world->now) {
         return;
     }
+
+    /* A delayed release ends the validity early, whatever a stranger has said before. */
+    hand->denied_until = least(hand->denied_until, lock_valid_until(hand));
     confirmation_note_belief(hand);
+    claim_note_belief(hand);
     if (world->quorum.need > 0) {
         judge_majority(world, hand, lock_safe_until(hand));
     } else if (is_confirmed(world, hand,
@@ -210,6 +215,8 @@ void judge_step(struct hand *hand, enum state state)
         judge_named_loss(world, hand);
         judge_harm_loss(world, hand);
         judge_silent_loss(world, hand);
+        judge_confirmed_loss(world, hand);
+        judge_lost_claim(world, hand);
     }
     if (state == STATE_HELD && hand->state <= STATE_CONFIRM) {
         hand->known_at = world->now;

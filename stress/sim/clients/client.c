@@ -314,6 +314,8 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->unavoidable_until = 0;
     hand->unconfirmed_until = 0;
     hand->counted_until = 0;
+    hand->claim = (struct claim){0};
+    hand->is_deferred = false;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
     memset(hand->learned_at, 0, sizeof hand->learned_at);
     memset(hand->issued_clock, 0, sizeof hand->issued_clock);
@@ -350,7 +352,8 @@ static void hand_draw(struct hand *hand)
 
     hand->options = draw_options(hand);
     hand->options.auto_renew = hand->options.auto_renew || world->slew.ppm != 0;
-    if (world->one_fault.stands && one_in(world, 2)) {   /* more locks meet the fault */
+    bool aims_at_holders = world->one_fault.stands || world->restarts.stand;
+    if (aims_at_holders && one_in(world, 2)) {   /* more locks meet the fault */
         hand->options.auto_renew = true;
     }
     default_lease_draw(hand);

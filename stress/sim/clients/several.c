@@ -43,11 +43,13 @@ void several_acquire(struct client *client)
     }
 }
 
-/* A deadlock needs a client that waits for one key while it holds a later one. */
+/* A deadlock needs a client that waits for one key while it holds a later one. The wait after a
+ * restart ends by itself. */
 void judge_key_order(const struct hand *hand)
 {
     const struct client *client = hand->client;
-    for (int i = 0; i < client->hand_count && hand->state == STATE_REST; i++) {
+    for (int i = 0; i < client->hand_count && hand->state == STATE_REST && !hand->is_deferred;
+         i++) {
         const struct hand *other = &client->hands[i];
         if (other->doing == ASKING && other->key > hand->key && other->state == STATE_HELD) {
             find(client->world, "client %d waits for lock%d while it holds lock%d", client->number,

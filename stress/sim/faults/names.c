@@ -6,6 +6,8 @@
 #include "stress/sim/world/server.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/faults/restarts.h"
+#include "stress/sim/checks/put_backs.h"
 #include "stress/sim/world/world.h"
 
 #include <errno.h>
@@ -333,6 +335,9 @@ int names_connect(struct client *client, struct address address, bool counts, en
 
     struct socket *socket = &world->sockets[number];
     route_begin(client, socket, address, role);
+    if (is_ours && !socket->served) {
+        acquaintance_note(world, socket, false);
+    }
     if (is_ours && world->has_tls) {
         outages_apply(world, socket);   /* the login follows the handshake */
     } else if (is_ours) {
@@ -382,6 +387,8 @@ static void replace_process(struct world *world, int pod)
 
     if (world->quorum.need > 0) {
         server_reboot(world, &world->servers[pod], 0);
+    } else if (!world->fleet.stands) {
+        process_start(world, &world->servers[server_of(world, pod)], pod, world->now);
     }
 }
 
@@ -407,6 +414,7 @@ static void return_as_replica(struct world *world, int number)
 
     replace_process(world, number);
     model_forget_scripts(world->servers[number].model);
+    reign_begin(world, &world->servers[number]);
 }
 
 static void graces_begin(struct world *world, int pod)

@@ -14,6 +14,8 @@
 #include "stress/sim/faults/announced_server.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/faults/passwords.h"
+#include "stress/sim/faults/restarts.h"
+#include "stress/sim/checks/put_backs.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -41,6 +43,9 @@ static bool has_part(const struct world *world, int fault)
     }
     if (fault == FAULT_LOOKUP) {
         return true;
+    }
+    if (is_lossy_restart(fault)) {
+        return world->quorum.need == 0 && !world->service.stands && !world->hot.stands;
     }
     if (fault == FAULT_PASSWORD || fault == FAULT_SLEW || fault >= FAULT_PARTITION) {
         return false; /* passwords_begin, slew_begin and one_fault_begin choose their lives */
@@ -81,16 +86,21 @@ static bool has_part(const struct world *world, int fault)
     return !is_plain || !(world->fleet.stands || world->service.stands);
 }
 
+bool may_strike(const struct world *world, int fault)
+{
+    return world->is_allowed[fault] && has_part(world, fault);
+}
+
 enum { GENTLE, GENTLE_TOO, EVERYTHING, MODES = 12 };
 
 static void choose(struct world *world, int fault, int64_t mode)
 {
-    bool is_special = fault >= FAULT_SWITCH && fault != FAULT_LOOKUP;
+    bool is_special = fault >= FAULT_SWITCH && fault != FAULT_LOOKUP && !is_lossy_restart(fault);
     bool drawn = one_in(world, is_special ? 2 : is_outside(fault) ? 18 : 6);
     int64_t pace = world->calm_at / between(world, 1, 12);
     bool chosen =
         mode <= GENTLE_TOO ? is_gentle(fault) && one_in(world, 2) : mode == EVERYTHING || drawn;
-    chosen = (chosen || fault == FAULT_HANG) && world->is_allowed[fault] && has_part(world, fault);
+    chosen = (chosen || fault == FAULT_HANG) && may_strike(world, fault);
     world->pace_us[fault] = chosen ? pace : 0;
     world->strikes_at[fault] = chosen && fault != FAULT_DRIFT ? pick(world, 2 * pace) : NEVER;
 }
@@ -99,7 +109,8 @@ static void choose(struct world *world, int fault, int64_t mode)
  * without them are what they were. */
 void nemesis_begin(struct world *world)
 {
-    int64_t mode = between(world, world->service.stands ? EVERYTHING : GENTLE, MODES - 1);
+    bool has_harm = world->service.stands || world->restarts.stand;
+    int64_t mode = between(world, has_harm ? EVERYTHING : GENTLE, MODES - 1);
     uint64_t chance;
     world->late_grants = 0;
     if (mode <= GENTLE_TOO) {
@@ -382,6 +393,7 @@ static void delete_key(struct world *world, struct server *server)
         (void)snprintf(key, sizeof key,
                        holders.shared && one_in(world, 4) ? "{lock%d}:fence" : "lock%d", lock);
         judge_strike_holders(world, server, lock, false);
+        claims_note_deletion(world, server, lock, key[0] == '{');
     }
     tell(world, "server %d: DEL %s", server->number, key);
     server_obey(world, server, 2, words);
@@ -498,6 +510,7 @@ static void fail_over(struct world *world, struct server *server)
     server_reboot(world, server, pick(world, SECOND));
     server_set_clock(world, server, between(world, -20 * MS, 20 * MS));
     server_recall(world, server);
+    reign_begin(world, server);
 }
 
 /* ------------------------------------------------------------------------------------- the rest */
@@ -507,6 +520,8 @@ static void strike(struct world *world, int fault)
     world->counts->faults[fault]++;
     if (fault == FAULT_LOOKUP) {
         resolver_strike(world);
+    } else if (is_lossy_restart(fault)) {
+        restart_strike(world, fault);
     } else if (fault == FAULT_PASSWORD) {
         password_strike(world);
     } else if (fault == FAULT_HANG) {

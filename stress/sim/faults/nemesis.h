@@ -7,6 +7,9 @@
 /* Nothing that a client could suffer from. */
 bool is_gentle(int fault);
 
+/* Is the fault allowed, and does it fit the set-up of this life? */
+bool may_strike(const struct world *world, int fault);
+
 /* Chooses the faults of this life. */
 void nemesis_begin(struct world *world);
 int64_t nemesis_next(const struct world *world);

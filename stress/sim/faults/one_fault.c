@@ -5,16 +5,19 @@
 #include "stress/sim/world/fleet.h"
 #include "stress/sim/world/replicas.h"
 #include "stress/sim/world/server.h"
+#include "stress/sim/faults/restarts.h"
 #include "stress/sim/world/world.h"
 
 bool one_fault_is_harmless(const struct world *world)
 {
-    return world->one_fault.stands && world->one_fault.fault >= FAULT_REPLICA_RESTART;
+    const int fault = world->one_fault.fault;
+    return world->one_fault.stands && fault >= FAULT_REPLICA_RESTART && !is_lossy_restart(fault);
 }
 
 static bool may_choose(const struct world *world, int fault)
 {
-    return world->is_allowed[fault] && (fault != FAULT_SENTINEL_DEATH || world->fleet.stands);
+    return world->is_allowed[fault] && is_lossy_restart(fault) == world->restarts.stand &&
+           (fault != FAULT_SENTINEL_DEATH || world->fleet.stands);
 }
 
 /* FAULT_COUNT: none is allowed. A fault that replaces the master is three times as likely. */
@@ -32,6 +35,15 @@ static int draw_fault(struct world *world)
     return chosen;
 }
 
+/* From the fault to the end of its effects. */
+static int64_t draw_length_us(struct world *world, int64_t lease_us)
+{
+    if (one_fault_is_harmless(world)) {
+        return between(world, SECOND, SECOND + 6 * lease_us);
+    }
+    return world->restarts.stand ? restart_longest_us(lease_us) : partition_plan(world, lease_us);
+}
+
 void one_fault_begin(struct world *world, int scale_ms)
 {
     struct one_fault *one = &world->one_fault;
@@ -47,8 +59,7 @@ void one_fault_begin(struct world *world, int scale_ms)
     one->fault = draw_fault(world);
     one->aims_from = between(world, SECOND, SECOND + 3 * lease_us);
     one->strikes_at = one->aims_from + (one_in(world, 4) ? 0 : lease_us);
-    one->lasts_us = one_fault_is_harmless(world) ? between(world, SECOND, SECOND + 6 * lease_us)
-                                                 : partition_plan(world, lease_us);
+    one->lasts_us = draw_length_us(world, lease_us);
 
     world->calm_at = one->strikes_at + one->lasts_us + 2 * SECOND;
     world->strict_at = world->calm_at + 5 * SECOND + longest_us;
@@ -127,7 +138,9 @@ static void strike(struct world *world)
     tell(world, "fault: %s, for %lld ms", names[one->fault], (long long)(one->lasts_us / MS));
 
     holders_stay(world);
-    if (!one_fault_is_harmless(world)) {
+    if (is_lossy_restart(one->fault)) {
+        restart_strike(world, one->fault);
+    } else if (!one_fault_is_harmless(world)) {
         partition_strike(world);
     } else if (one->fault == FAULT_SENTINEL_DEATH) {
         strike_sentinel(world);

@@ -1,6 +1,7 @@
 /* Lives with exactly one fault, in a fleet or in the first shard of a cluster. The fault is a
  * partition or a crash that replaces the master, or a harmless event that hits a replica or a
- * sentinel. checks/confirmation.c has the rules for these lives.
+ * sentinel. checks/confirmation.c has the rules for these lives. In the lives of restarts.h, which
+ * may have a single server too, the one fault is a restart.
  *
  * A host is a node of a cluster, or a host of a fleet, whose sentinels are numbered after them. */
 #ifndef SIM_ONE_FAULT_H

@@ -10,6 +10,7 @@
 #include "stress/sim/faults/one_fault.h"
 #include "stress/sim/world/electors.h"
 #include "stress/sim/world/replicas.h"
+#include "stress/sim/faults/restarts.h"
 #include "stress/sim/world/world.h"
 
 #include <errno.h>
@@ -114,7 +115,9 @@ void cluster_show(struct world *world, const struct socket *socket)
             owner != slot->target ? master_seen(cluster, socket, slot->target) : NULL};
     }
 
-    bool is_down = world->now < cluster->down_until || has_timed_out(world, socket);
+    bool rejoins = socket->model.machine == MODEL_SERVER &&
+                   world->now < world->servers[socket->server].ready_at;
+    bool is_down = world->now < cluster->down_until || rejoins || has_timed_out(world, socket);
     cluster->view =
         (struct model_cluster){cluster->seen, NODES, cluster->ranges, SHARDS + LOCKS, is_down};
     model_switches(world->servers[socket->server].model)->cluster = &cluster->view;
@@ -222,6 +225,7 @@ void cluster_swap_roles(struct world *world, int shard)
         dials_forget(&world->clients[i], shard);
     }
     model_forget_scripts(world->servers[shard].model);
+    reign_begin(world, &world->servers[shard]);
     copy_join(&cluster->copies[shard],
               most(world->now, cluster->nodes[cluster_partner(master)].dead_until));
 }
@@ -267,6 +271,7 @@ static void master_kill(struct world *world, int shard)
     cluster->down_until = one_in(world, 2) ? cluster->takes_over_at : 0;
     node->dead_until = cluster->takes_over_at + pick(world, 20 * SECOND);
     node->silent = one_in(world, 2);
+    process_start(world, &world->servers[shard], host, node->dead_until);
     tell(world, "fault: %s dies%s", node->host, node->silent ? " silently" : "");
     hinder(world, ALL, ALL, cluster->takes_over_at);
     for (int i = 0; i < world->socket_count; i++) {
@@ -307,6 +312,7 @@ bool cluster_restart(struct world *world, int host, int64_t until)
     tell(world, "%s restarts", node->host);
     node->dead_until = until;
     node->restarts_until = until;
+    process_start(world, &world->servers[host % SHARDS], host, until);
     node->silent = false;
     net_retire(world, host);
     copy_join(&world->cluster.copies[host % SHARDS], until);

@@ -8,6 +8,7 @@
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/faults/one_fault.h"
 #include "stress/sim/world/replicas.h"
+#include "stress/sim/faults/restarts.h"
 #include "stress/sim/world/world.h"
 
 #include <errno.h>
@@ -37,8 +38,7 @@ static int64_t confirms_from(const struct fleet *fleet, int replicas)
     return replicas == 1 ? first : last;
 }
 
-/* A replica is away until then. That hinders only the clients that cannot do without it. */
-static void hinder_vouched(struct world *world, int64_t until)
+void fleet_hinder_strict(struct world *world, int64_t until)
 {
     for (int i = 0; i < world->client_count; i++) {
         struct client *client = &world->clients[i];
@@ -53,7 +53,7 @@ static void hinder_vouched(struct world *world, int64_t until)
 void fleet_lag(struct world *world, int host, int64_t until)
 {
     copy_stall(world, &world->fleet.copies[host], until, until % 2 == 0);
-    hinder_vouched(world, until);
+    fleet_hinder_strict(world, until);
 }
 
 bool fleet_is_short(const struct world *world, int replicas)
@@ -247,7 +247,7 @@ static void change_master(struct world *world)
         partition_note_promotion(world, known_at);
     }
     promise_hinder(world, known_at + SECOND);
-    hinder_vouched(world, fleet->old_until);
+    fleet_hinder_strict(world, fleet->old_until);
 }
 
 /* The old master hears that it is none. */
@@ -259,7 +259,7 @@ static void demote(struct world *world)
     copy_join(&fleet->copies[fleet->old], world->now + pick(world, SECOND));
     promise_hinder(world, world->now);
     promise_end(world);
-    hinder_vouched(world, fleet->copies[fleet->old].joins_at);
+    fleet_hinder_strict(world, fleet->copies[fleet->old].joins_at);
     fleet->old = -1;
 }
 
@@ -276,8 +276,9 @@ bool fleet_restart(struct world *world, int host, int64_t until)
     }
     net_retire(world, host);
     fleet->copies[host].down_until = until;
+    process_start(world, &world->servers[0], host, until);
     copy_join(&fleet->copies[host], most(until, fleet->copies[host].joins_at));
-    hinder_vouched(world, fleet->copies[host].joins_at);
+    fleet_hinder_strict(world, fleet->copies[host].joins_at);
     return true;
 }
 

@@ -30,4 +30,7 @@ bool fleet_is_short(const struct world *world, int replicas);
 /* The sentinels are numbered after the hosts. */
 int fleet_connect(struct client *client, int host);
 
+/* A replica is away until then. That hinders only the clients that cannot do without it. */
+void fleet_hinder_strict(struct world *world, int64_t until);
+
 #endif /* SIM_FLEET_H */

@@ -26,6 +26,10 @@ void server_recall(struct world *world, struct server *server);
 void server_part(struct world *world, struct model *memory);
 void server_retire_old(struct world *world);
 
+/* After a crash, the server has only its snapshot from that time, or with NULL no data. */
+void server_restore(struct world *world, struct server *server, struct model *snapshot,
+                    int64_t saved_at);
+
 void server_flush(struct world *world, struct server *server);
 void server_set_clock(struct world *world, struct server *server, int64_t by_us);
 

@@ -15,6 +15,7 @@
 #include "stress/sim/checks/confirmation.h"
 #include "stress/sim/faults/one_fault.h"
 #include "stress/sim/world/electors.h"
+#include "stress/sim/faults/restarts.h"
 #include "stress/sim/world/world.h"
 #include "tests/harness/random.h"
 
@@ -92,7 +93,8 @@ void find(struct world *world, const char *format, ...)
 static int draw_scale_ms(struct world *world)
 {
     static const int scales[] = {30, 100, 300, 1000, 3000, 10000, 20000};
-    bool has_long_faults = world->service.stands || world->one_fault.stands;
+    bool has_long_faults =
+        world->service.stands || world->one_fault.stands || world->restarts.stand;
     int first = has_long_faults ? 3 : 0;   /* short leases would take too many steps */
     return scales[between(world, first, sizeof scales / sizeof scales[0] - 1)];
 }
@@ -168,6 +170,22 @@ static void draw_one_fault_setup(struct world *world)
     }
 }
 
+/* One server, a fleet or a cluster. Two in three of these lives have only one fault. */
+static void draw_restarts_setup(struct world *world)
+{
+    static const enum kind setups[SETUPS] = {KIND_PLAIN, KIND_SENTINELS, KIND_CLUSTER};
+    const enum kind setup = setups[pick(world, SETUPS)];
+    world->one_fault.stands = !one_in(world, 3);
+    draw_setup(world, setup);
+
+    if (setup == KIND_PLAIN) {
+        world->factory_count = world->server_count = world->machine_count = 1;
+    }
+    if (setup != KIND_CLUSTER && one_in(world, 3)) {
+        draw_permits(world);
+    }
+}
+
 /* Returns the usual lease in ms. */
 static int draw_times(struct world *world)
 {
@@ -204,8 +222,11 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
 
     world->hot = (struct hot){.stands = kind == KIND_HOT};
     world->one_fault = (struct one_fault){.stands = kind == KIND_ONE_FAULT};
+    world->restarts = (struct restarts){.stand = kind == KIND_RESTARTS, .crashes_at = NEVER};
     if (world->hot.stands) {
         draw_hot_setup(world);
+    } else if (world->restarts.stand) {
+        draw_restarts_setup(world);
     } else if (world->one_fault.stands) {
         draw_one_fault_setup(world);
     } else {
@@ -222,6 +243,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     if (world->one_fault.stands) {
         one_fault_begin(world, scale_ms);
     }
+    restarts_begin(world);
     passwords_begin(world);
     default_leases_begin(world, scale_ms);
     slew_begin(world, longest_us);
@@ -269,6 +291,7 @@ void life_end(struct world *world)
     }
     fleet_end(world);
     cluster_end(world);
+    restarts_end(world);
     world->counts->simulated_us += (uint64_t)world->now;
 }
 
@@ -307,6 +330,7 @@ static struct turn next_turn(struct world *world)
                         NULL, NULL, NULL};
     turn_offer(&turn, maintenance_next(world), NULL, NULL, NULL);
     turn_offer(&turn, one_fault_next(world), NULL, NULL, NULL);
+    turn_offer(&turn, restarts_next(world), NULL, NULL, NULL);
     turn_offer(&turn, service_next(world), NULL, NULL, NULL);
     turn_offer(&turn, stalls_next(world), NULL, NULL, NULL);
     int64_t next[MACHINES];
@@ -358,6 +382,8 @@ static void take_turn(struct world *world, const struct turn *turn)
         nemesis_strike(world);
     } else if (one_fault_next(world) <= world->now) {
         one_fault_run(world);
+    } else if (restarts_next(world) <= world->now) {
+        restarts_run(world);
     } else if (maintenance_next(world) <= world->now) {
         maintenance_run(world);
     } else if (stalls_next(world) <= world->now) {

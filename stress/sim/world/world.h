@@ -9,7 +9,7 @@
  * In some lives the server has replicas, and sentinels say where it is. They put a replica in its
  * place, and the old master goes on for a while, for who does not know. Other lives have
  * locks with several holders, a cluster, a quorum of servers, or one address for a master and its
- * replicas. Some have exactly one fault, such as a partition, which must lose no lock.
+ * replicas. Some have exactly one fault, such as a partition or a restart, which must lose no lock.
  *
  *   world/     time, the network, the servers, and the kernel that dlock.h sees; types.h has the
  *              state of the world, and world.c a life from its beginning to its end

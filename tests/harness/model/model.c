@@ -86,6 +86,11 @@ void model_restart(struct model *model, int64_t now_us)
     }
 }
 
+bool model_has_expired_keys(const struct model *model)
+{
+    return model->expired_keys + model->expired_at_load > 0;
+}
+
 void model_load_script(struct model *model, const char *text, size_t length)
 {
     char sha1[41];

@@ -223,6 +223,7 @@ struct model_switches {
     const char *failover_flags;     /* and the master's flags meanwhile                     */
     const char *other_sentinels;    /* how many this sentinel knows; NULL = it does not say */
     bool watched;                   /* a sentinel subscribes to its channel here            */
+    bool appendonly;                /* as INFO says                                         */
     int64_t started_us;             /* INFO counts the uptime from here                     */
     const struct model_cluster *cluster;   /* NULL, unless it is a node of that cluster     */
     const struct model_link *links;        /* one for each of its nodes, in their order;
@@ -257,6 +258,9 @@ void model_forget_scripts(struct model *model);
 /* A new process loads the keys that the model has now, except those that have expired. It has no
  * scripts, and INFO counts from 0. The caller sets the switch `started_us`. */
 void model_restart(struct model *model, int64_t now_us);
+
+/* Does INFO count a key that has expired, at the start or since? */
+bool model_has_expired_keys(const struct model *model);
 
 /* As by SCRIPT LOAD, of a script that compiles. */
 void model_load_script(struct model *model, const char *text, size_t length);
