@@ -183,12 +183,13 @@ static struct cost measure_cost(const struct report *report, const char *key, in
 }
 
 /* WAIT only counts. When all replicas but one have confirmed a write, the last has the lowest
- * offset, unless it confirms before INFO arrives. */
+ * offset, unless it confirms before INFO arrives. A frozen one may no longer be wanted by now. */
 static struct value name_slowest(struct report *report, const char *key, int wanted)
 {
     const struct value unknown = {"a replica"};
     struct server *server = &report->server;
-    if (wait_after_write(report, key, wanted - 1).replicas < 0 || !server_read_info(server)) {
+    if (wait_after_write(report, key, wanted - 1).replicas < 0 || !server_read_info(server) ||
+        count_wanted(server) != wanted) {
         return unknown;
     }
 

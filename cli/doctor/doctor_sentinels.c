@@ -79,12 +79,12 @@ static bool denies_peers(const struct report *report, int index)
                                     (dlocki_tool_buffer){&unwanted, 1}) == DLOCK_CAUSE_DENIED;
 }
 
-/* The library asks for a sentinel's peers only if the URL does not list them all. */
+/* Without that right, each sentinel vouches only for itself. */
 static void warn_of_hidden_peers(struct report *report, const dlocki_tool_sentinel *sentinel)
 {
     dlocki_tool_sentinel_count count = dlocki_tool_count_sentinels(report->server.factory);
     say(report, count.reached < count.known ? LEVEL_WARNING : LEVEL_ADVICE, "rights",
-        "sentinels that the URL does not reach cannot vouch for the master, so locks can stop "
+        "it cannot report the sentinels that a client does not reach, so locks can stop "
         "while a replica is missing: run ACL SETUSER %s +sentinel|sentinels, "
         "then SENTINEL FLUSHCONFIG (or ACL SAVE with an aclfile)",
         sentinel->user);

@@ -115,6 +115,7 @@ static inline void census_node_add(struct draft *want, struct fuzz_input line)
 static inline void census_nodes_check(const char *text)
 {
     struct draft want = {0};
+    draft_add(&want, "%s", strstr(text, ",fail") != NULL ? "?" : "");
     for (struct fuzz_input rest = plain_input(text); rest.left > 0;) {
         census_node_add(&want, fuzz_until(&rest, '\n'));
     }
@@ -124,7 +125,8 @@ static inline void census_nodes_check(const char *text)
         dlocki_masters_sift(&copy, dlocki_part_of(text));
         FUZZ_CHECK((copy.length == want.length) == (size > want.length));
         FUZZ_CHECK(strlen(copy.bytes) == copy.length && plain_begins(want.text, copy.bytes));
-        FUZZ_CHECK(copy.length == 0 || copy.bytes[copy.length - 1] == '\n');
+        FUZZ_CHECK(copy.length == 0 || copy.bytes[copy.length - 1] == '\n' ||
+                   strcmp(copy.bytes, "?") == 0);
         free(copy.bytes);
     }
 }

@@ -199,6 +199,7 @@ struct masters {
     int reachable;
     int unsuspecting;
     int heard;
+    bool has_timed_out;
     size_t length;
 };
 
@@ -221,13 +222,15 @@ static inline void masters_draw(struct masters *masters)
                                         ELECTORS_HEARD_MS, ELECTORS_HEARD_MS + 1);
     const int64_t age_ms = DICE_NUMBER(-1, 0, masters->missed_ms, masters->missed_ms + 1, 90000);
     const char *slots = DICE_WORD(" 5", " 0-99 200-299");
-    masters_line_write(masters, DICE_WORD("master", "master,fail?"),
+    const bool has_timed_out = dice_one_in(4);
+    masters_line_write(masters, has_timed_out ? "master,fail?" : "master",
                        owed_ms < 0 ? 0 : MASTERS_CLOCK - owed_ms,
                        age_ms < 0 ? 0 : MASTERS_CLOCK - age_ms, slots);
     masters_line_write(masters, "slave", 0, MASTERS_CLOCK, "");
     masters_line_write(masters, "master", 0, MASTERS_CLOCK, "");
 
     masters->all++;
+    masters->has_timed_out |= has_timed_out;
     masters->reachable += owed_ms <= ELECTORS_HEARD_MS;
     masters->unsuspecting += owed_ms <= ELECTORS_PONG_MS;
     masters->heard += owed_ms <= ELECTORS_PONG_MS && age_ms <= masters->missed_ms;
@@ -274,7 +277,7 @@ static inline void electors_masters_case(void)
     const bool cannot_tell = masters_reply(node, &masters);
     const int support = may_be_cut ? masters.heard : masters.unsuspecting;
     const int half = (masters.all + 1) / 2;
-    const bool is_cut_off = !cannot_tell && masters.reachable < half;
+    const bool is_cut_off = !cannot_tell && masters.reachable < half && masters.has_timed_out;
     FUZZ_CHECK(electors_have_vouched(node) == (cannot_tell || support >= half));
     FUZZ_CHECK((node->acks->roll.rejoin_at > ELECTORS_NOW) == is_cut_off);
     dlock_close(factory);

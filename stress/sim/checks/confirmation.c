@@ -277,7 +277,7 @@ void confirmation_note_command(struct world *world, struct socket *socket,
                                const struct request *request)
 {
     const bool asks_masters = word_is(request, 0, "CLUSTER") && word_is(request, 1, "NODES");
-    if (world->cluster.stands && asks_masters &&
+    if (world->cluster.stands && asks_masters && electors_have_suspect(world, socket->host) &&
         electors_owe_pongs(world, socket->host, CUT_US + SLACK_US)) {
         socket->saw_cut_at = world->now;
     }

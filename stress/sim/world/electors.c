@@ -157,6 +157,27 @@ bool electors_are_lost(const struct world *world, int node)
     return electors_owe_pongs(world, node, world->electors.node_timeout_us);
 }
 
+/* In its first second, a node that is cut off sends its ping of that second in vain. The pulses
+ * have no such ping, so here it goes to the last node. */
+static bool suspects(const struct world *world, int from, int to)
+{
+    const int64_t timeout_us = world->electors.node_timeout_us;
+    const bool is_first_ping = to == NODES - 1 - (from == NODES - 1) &&
+                               world->now < partition_separates_until(world, from, to);
+    return owes_pong(world, from, to, timeout_us) ||
+           (is_first_ping &&
+            world->now > world->one_fault.partition.began_at + SECOND + timeout_us);
+}
+
+bool electors_have_suspect(const struct world *world, int node)
+{
+    bool has_suspect = false;
+    for (int i = 0; i < NODES; i++) {
+        has_suspect = has_suspect || (i != node && suspects(world, node, i));
+    }
+    return has_suspect;
+}
+
 static struct model_link link_of(const struct world *world, const struct socket *socket, int to)
 {
     const struct server *server = &world->servers[socket->server];
@@ -165,7 +186,7 @@ static struct model_link link_of(const struct world *world, const struct socket 
     const bool is_dead = world->now < node->dead_until;
     const bool is_reset = world->one_fault.partition.resets &&
                           world->now < partition_separates_until(world, socket->host, to);
-    const bool is_suspected = owes_pong(world, socket->host, to, world->electors.node_timeout_us);
+    const bool is_suspected = suspects(world, socket->host, to);
     return (struct model_link){.ping_sent_ms =
                                    pulse->is_silent ? server_clock(server, pulse->due_at) / MS : 0,
                                .pong_received_ms = server_clock(server, pulse->heard_at) / MS,

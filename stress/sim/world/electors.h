@@ -19,4 +19,7 @@ bool electors_owe_pongs(const struct world *world, int node, int64_t for_us);
 /* The same for the node timeout, after which a node rejects all keys. */
 bool electors_are_lost(const struct world *world, int node);
 
+/* Does this node flag any other one as failing? */
+bool electors_have_suspect(const struct world *world, int node);
+
 #endif /* SIM_ELECTORS_H */

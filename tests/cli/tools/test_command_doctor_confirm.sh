@@ -181,6 +181,13 @@ check 'one sentinel: a warning' finds warning 'replicas .*the only sentinel'
 ask "$distant" replicaof 127.0.0.1 "${master##*:}" >/dev/null
 until_true 60 eval 'replies "$distant" link_status:up info replication && has_online 2'
 
+frozen=$(cat "$(home_of "$distant")/pid")
+kill -s STOP "$frozen"
+doctor replicas_timeout_ms=700
+kill -s CONT "$frozen"
+check 'a frozen replica: the other one is not blamed' not says "cost ${replica#redis://} "
+until_true 60 has_online 2
+
 # --- a replica that refuses the login
 
 allow "$replica" locker off && doctor

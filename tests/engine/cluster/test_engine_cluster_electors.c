@@ -4,7 +4,7 @@
 enum { WAIT = DLOCKI_COMMAND_WAIT, CENSUS = DLOCKI_COMMAND_ROLE };
 
 /* What HOME has heard from another master. */
-enum contact { PONGS, IS_QUIET, OWES_PONG, IS_CUT_OFF };
+enum contact { PONGS, IS_QUIET, OWES_PONG, IS_AWAY, IS_CUT_OFF };
 
 static struct model_replica replica;
 static struct model_replication replication;
@@ -17,9 +17,10 @@ static void bus_run(struct world *world)
     const int64_t clock_ms = server_now_us(on(HOME)) / 1000;
     for (int i = 0; i < world->server_count; i++) {
         links[i].pong_received_ms = clock_ms - (contacts[i] == PONGS ? 0 : 5000);
-        links[i].ping_sent_ms = contacts[i] == OWES_PONG    ? clock_ms - 600
-                                : contacts[i] == IS_CUT_OFF ? clock_ms - 4000
-                                                            : 0;
+        links[i].ping_sent_ms = contacts[i] == OWES_PONG ? clock_ms - 600
+                                : contacts[i] >= IS_AWAY ? clock_ms - 4000
+                                                         : 0;
+        links[i].suspected = contacts[i] == IS_CUT_OFF;
     }
     on(viewed);
 }
@@ -159,17 +160,27 @@ TEST(only_a_renewal_counts_in_part)
     servers_end();
 }
 
-/* The other masters reply before ours learns that they have replaced it. */
+/* The other masters reply before ours learns that they have replaced it. They cannot have done so
+ * if no node has been silent for the node timeout. */
 TEST(no_word_counts_just_after_a_partition_has_healed)
 {
-    for (int was_cut = 0; was_cut < 2; was_cut++) {
-        (void)begin(NULL, OWES_PONG, OWES_PONG);
-        contacts[SEED] = contacts[TARGET] = was_cut ? IS_CUT_OFF : OWES_PONG;
+    static const struct {
+        enum contact masters, replica;
+        bool was_cut;
+    } rows[] = {
+        {OWES_PONG, IS_CUT_OFF, false},
+        {IS_AWAY, IS_AWAY, false},
+        {IS_AWAY, IS_CUT_OFF, true},
+        {IS_CUT_OFF, IS_AWAY, true},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        (void)begin(NULL, rows[i].masters, rows[i].masters);
+        contacts[HOME + MASTERS] = rows[i].replica;
         silence_the_replica();
         expect(false);
 
         contacts[SEED] = PONGS;
-        expect(!was_cut);
+        expect(!rows[i].was_cut);
         run(3500);
         expect(true);
         servers_end();
