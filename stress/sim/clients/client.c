@@ -603,7 +603,7 @@ static void client_close(struct client *client, bool home)
     client->busy--;
 }
 
-/* As an operator does, who looks first. */
+/* As an operator does, who looks first. After a restart, even a free lock may have a holder. */
 static void client_break(struct client *client)
 {
     struct world *world = client->world;
@@ -620,7 +620,8 @@ static void client_break(struct client *client)
         socket->is_past = socket->is_past || (socket->client == client->number && !socket->open);
     }
     handles_lapse(client);
-    if (dlock_inspect(factory, key, 0, &info, &error)) {
+    bool is_held = dlock_inspect(factory, key, 0, &info, &error);
+    if (is_held || (world->restarts.stand && error.code == DLOCK_OK)) {
         int64_t began_at = world->now;
         bool broken = dlock_break(factory, key, 0, &error);
         if (broken) {

@@ -317,6 +317,9 @@ static void strike_client(struct world *world, int fault)
         break;
     case FAULT_BREAK:
         client->breaks = (int)pick(world, world->lock_count) + 1;
+        if (world->restarts.stand) {   /* or the holders would be back first */
+            client->waits_until = least(client->waits_until, world->now);
+        }
         break;
     case FAULT_SLOW_CALLBACK:
         client->dawdles[pick(world, CALLBACKS)] = (int)between(world, 1, 3);

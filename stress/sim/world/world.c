@@ -201,6 +201,13 @@ static int draw_times(struct world *world)
     return scale_ms;
 }
 
+/* After a stall, a quorum's backlogs have hundreds of undos. */
+static int undone_room(const struct world *world)
+{
+    const bool has_backlogs = world->has_tls && world->quorum.need > 0;
+    return world->hot.stands ? HOT_UNDONE : has_backlogs ? 4 * UNDONE : UNDONE;
+}
+
 void life_begin(struct world *world, uint64_t seed, enum kind kind)
 {
     world->seed = seed;
@@ -214,7 +221,6 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     world->opened_count = 0;
     world->home_count = 0;
     world->left_count = 0;
-    world->undone_room = kind == KIND_HOT ? HOT_UNDONE : UNDONE;
     world->undone_next = 0;
     memset(world->undone, 0, sizeof world->undone);
     world->last_pid = 0;
@@ -232,6 +238,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
     } else {
         draw_setup(world, kind);
     }
+    world->undone_room = undone_room(world);
     electors_begin(world);
     jobs_begin(world);
 
