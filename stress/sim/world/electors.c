@@ -178,6 +178,13 @@ bool electors_have_suspect(const struct world *world, int node)
     return has_suspect;
 }
 
+/* A node flags another one as failed only if most masters tell it so. */
+static bool has_majority(const struct world *world, int node)
+{
+    const bool is_cut_off = world->now < partition_separates_until(world, node, NODES - 1);
+    return !is_cut_off && !electors_are_lost(world, node);
+}
+
 static struct model_link link_of(const struct world *world, const struct socket *socket, int to)
 {
     const struct server *server = &world->servers[socket->server];
@@ -191,7 +198,7 @@ static struct model_link link_of(const struct world *world, const struct socket 
                                    pulse->is_silent ? server_clock(server, pulse->due_at) / MS : 0,
                                .pong_received_ms = server_clock(server, pulse->heard_at) / MS,
                                .suspected = is_suspected,
-                               .failed = is_suspected && !electors_are_lost(world, socket->host),
+                               .failed = is_suspected && has_majority(world, socket->host),
                                .disconnected = is_reset || (is_dead && !node->silent)};
 }
 
