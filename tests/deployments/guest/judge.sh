@@ -57,3 +57,10 @@ expect_workers() {
 
 # A free lock passes at once. If the old leader had not released it, this would take 20 s or more.
 await_takeover() { await 10 2 'worker started'; }
+
+# For the controls: the leader has been stopped, and its worker's child has got the signal too.
+expect_a_lost_task() {
+    await 40 1 'worker lost its task'
+    await_takeover
+    expect_workers 2 0
+}

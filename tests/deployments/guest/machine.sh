@@ -27,7 +27,7 @@ install_programs() {
 
 # Stands in for the steps of the Dockerfile that need a network. Prints an archive.
 base_image() {
-    local root programs=(/bin/{sh,bash,sleep,flock} "$@")
+    local root programs=(/bin/{sh,bash,sleep,flock,timeout} "$@")
     root=$(mktemp -d)
     chmod 755 "$root"
     install_programs "$root"

@@ -7,6 +7,7 @@
 . tests/deployments/guest/machine.sh
 . tests/deployments/guest/judge.sh
 . tests/deployments/guest/samples.sh
+. tests/deployments/guest/list.sh
 part_file=tests/deployments/parts/$PART.sh
 # shellcheck source=/dev/null # each part is linted alone
 . "$part_file"
@@ -38,8 +39,6 @@ report_failure() {
     } | sed 's/^/    | /'
 }
 
-checks() { sed -n 's/^check_\([a-z_]*\)() {$/\1/p' "$part_file" | grep -x "${CHECK:-.*}"; }
-
 # A check that reboots the guest is called again afterwards, and finds its own state.
 run_check() {
     if has_rebooted; then
@@ -63,7 +62,7 @@ run_part() {
     fi
 
     for name in $(checks); do
-        grep -qsx "$name" $FINISHED || run_check "$name"
+        grep -qsxF "$name" $FINISHED || run_check "$name"
     done
     [ -s $FINISHED ] || echo "not ok - $PART: no check has run"
 }

@@ -7,8 +7,9 @@ set_up() { start_cluster; }
 
 await_rollout() { kubectl rollout status --timeout "$1s" deployment/worker; }
 
+# deploy [FILTER]
 deploy() {
-    manifest Deployment | apply default
+    manifest Deployment | "${1:-cat}" | apply default
     await_leader_and_standby 90 lock:leader
     await_rollout 90
 }
@@ -29,6 +30,15 @@ check_one_of_two_pods_leads_and_an_eviction_loses_no_task() {
     await 40 1 'worker finished its task'
     await_takeover
     expect_workers 2 1
+}
+
+# timeout passes TERM on to its whole process group.
+under_timeout() { sed 's/, worker\]$/, timeout, "0", worker]/'; }
+
+check_with_a_signal_for_every_process_the_judge_sees_a_lost_task() {
+    deploy under_timeout
+    evict "$(first_to 'worker started')"
+    expect_a_lost_task
 }
 
 # The old standby may lead for a moment, so the number of workers varies.

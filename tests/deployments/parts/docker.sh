@@ -82,6 +82,17 @@ check_one_of_two_containers_leads_and_a_stop_loses_no_task() {
     expect_workers 2 1
 }
 
+# timeout passes TERM on to its whole process group.
+check_with_a_signal_for_every_process_the_judge_sees_a_lost_task() {
+    run leader --entrypoint dlock image lock:worker timeout 0 worker
+    await 30 1 'worker started'
+    run standby image
+    await_leader_and_standby 30 lock:worker
+
+    docker stop --time 40 leader
+    expect_a_lost_task
+}
+
 # Docker pauses for up to a minute before it restarts a container.
 check_a_leader_and_a_standby_return_after_an_outage() {
     start_leader_and_standby --restart always

@@ -73,6 +73,20 @@ check_a_stop_loses_no_task() {
     expect_workers 2 1
 }
 
+check_with_a_signal_for_every_process_the_judge_sees_a_lost_task() {
+    local unit
+    echo "DLOCK_URL=$DLOCK_URL" >/etc/leader.env
+    for unit in leader standby; do
+        sed 's/^KillMode=.*/KillMode=control-group/' examples/leader.service >$UNITS/$unit.service
+        systemctl start $unit
+        await 30 1 'worker started'
+    done
+    await_leader_and_standby 30 leader
+
+    systemctl stop leader
+    expect_a_lost_task
+}
+
 # The task is longer than the leader could last without the server, but within TimeoutStopSec.
 check_a_reboot_with_a_local_redis_loses_no_task() {
     if ! has_rebooted; then

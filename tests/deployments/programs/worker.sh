@@ -22,3 +22,4 @@ child=$!
 trap finish_task TERM
 say started
 wait
+say 'lost its task' # a signal has reached the child first
