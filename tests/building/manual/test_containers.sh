@@ -33,10 +33,12 @@ chmod +x "$image"/*
 # --- pods
 
 engine='unshare --pid --kill-child --mount-proc'
+after_ctrl_c=130
 [ "$(id -u)" = 0 ] || engine="$engine --map-root-user"
 if ! $engine true 2>"$out"; then
     echo "# skipped: dlock as process 1, because this host allows no PID namespace: $(cat "$out")"
     engine='setsid --fork --wait'
+    after_ctrl_c=2 # outside a namespace, the signal itself ends the script
 fi
 
 # pod NAME SAMPLE [JOB]: starts the sample's container.
@@ -119,7 +121,20 @@ RELEASE=v1 pod start script
 works start
 signal start INT
 check 'start script: Ctrl-C reaches the migration' gets_term start
-check 'start script: it ends with the migration' job_ends start 143
+check 'start script: it ends with the migration' \
+    eval "echo 143 >'$work/start/exit' && exits start $after_ctrl_c"
+
+# bash runs its next step after Ctrl-C, unless that signal has ended the current step.
+mkdir "$work/called"
+line=$(/usr/bin/python3 tests/building/manual/container.py script none)
+start env -C "$image" --default-signal=INT POD="$work/called" PATH="$image:$PATH" RELEASE=v2 \
+    setsid bash -c "$line; echo next step"
+works called
+kill -s INT -- "-$running"
+gets_term called
+echo 143 >"$work/called/exit"
+finish
+check 'start script: Ctrl-C also ends its caller' eval "is $status 130 && ! says 'next step'"
 
 # --- a server that is down
 
