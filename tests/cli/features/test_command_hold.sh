@@ -88,10 +88,11 @@ check 'TERM ends the wait' eval 'is "$status" 143 && is "$(redis zcard "{$key}:q
 waits_for_lock --until-input
 echo >&6
 "$dlock" break --force $key 2>/dev/null
+until_true 20 eval 'has_ended || has_fence'
+exec 6>&-
 ends
 check 'input during the wait is refused' \
     eval 'is "$status" 64 && says "already arrived" && ! has_fence && free'
-exec 6>&-
 
 echo line >"$work/file"
 redis set $key other px 600000 >/dev/null

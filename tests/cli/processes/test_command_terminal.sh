@@ -140,7 +140,8 @@ shows 'dlock hold'
 keys '\004'
 check 'hold: after fg, Ctrl-D ends it' eval 'shows "^status=0$" && free'
 keys '$dlock --until-input hold $key; echo status=$?\n'
-check 'hold: --until-input refuses a terminal' eval 'shows "^status=64$" && says "needs a pipe"'
+shows '^\(status=\)*[0-9][0-9]*$'
+check 'hold: --until-input refuses a terminal' eval 'says status=64 && says "needs a pipe"'
 
 : >"$ticks"
 keys '$dlock $key sh -c "timeout 60 bash $work/tick exit & wait"\n'
