@@ -1,5 +1,5 @@
 #!/bin/sh
-# Celery and gunicorn stop and reload under --drain, and lose no work.
+# Celery and gunicorn stop and reload under dlock, and lose no work.
 #
 #     sh tests/cli/processes/test_command_services.sh build/debug/dlock
 #
@@ -53,20 +53,21 @@ finishes() {
 
 # ----------------------------------------------------------------------------------------- Celery
 
+# shellcheck disable=SC2086 # no word, or one
 celery() {
     key=celery$homes
-    start env PYTHONUNBUFFERED=1 "$dlock" "$@" "$key" "$python" -m celery -A tasks worker -c 1 \
-        --without-mingle --without-gossip --without-heartbeat
+    start env PYTHONUNBUFFERED=1 ${starter-} "$dlock" "$@" "$key" "$python" -m celery -A tasks \
+        worker -c 1 --without-mingle --without-gossip --without-heartbeat
     is_working
 }
 
-celery --drain
+celery
 kill "$running"
 check 'Celery: the running task finishes after TERM' finishes 'Warm shutdown'
 ends
 check 'Celery: status 0, and the lock is released' eval 'is "$status" 0 && free'
 
-celery --drain --grace 2
+celery --grace 2
 kill "$running"
 until_true 60 says 'Warm shutdown'
 "$dlock" break "$key"
@@ -74,9 +75,10 @@ ends
 check 'Celery: a lost lock ends the task' \
     eval 'is "$status" 75 && worker_has_exited && [ ! -e "$home/done" ]'
 
+starter=setsid
 celery
-kill "$running"
-check 'Celery: without --drain, TERM kills the task' until_true 60 worker_has_exited
+kill -- "-$running"
+check "Celery: TERM for dlock's whole group kills the task" until_true 60 worker_has_exited
 ends
 
 # --------------------------------------------------------------------------------------- gunicorn
@@ -89,7 +91,7 @@ asks() {
 }
 
 key=gunicorn
-start env --default-signal "$dlock" --drain $key "$python" -m gunicorn --timeout 600 \
+start env --default-signal "$dlock" $key "$python" -m gunicorn --timeout 600 \
     --graceful-timeout 600 --bind "unix:$work/http" job:web
 until_true 120 says 'Booting worker'
 

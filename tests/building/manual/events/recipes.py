@@ -77,7 +77,7 @@ RECIPES = [
     Recipe("man, cron", ONCE, SKIPS, man("--keep"), **COMMAND),
     Recipe("man, deployment", JOB, FAILS, man("-w 10"), **COMMAND),
     Recipe("man, GPUs", SHARED, WAITS, man("--holders"), rival=rival("lock:gpus"), **COMMAND),
-    Recipe("man, service", SERVICE, WAITS, man("--drain"), **FIRST_PROCESS),
+    Recipe("man, service", SERVICE, WAITS, man("celery"), **FIRST_PROCESS),
     Recipe("man, script that locks itself", JOB, FAILS, man("--locked", "./work"), **COMMAND),
     Recipe("man, one line", JOB, WAITS, man("report -c"), **COMMAND),
     Recipe("man, hold", JOB, WAITS, man("coproc"), **COMMAND),

@@ -1,0 +1,90 @@
+#!/bin/sh
+# What a failed command leaves is ended before the release, unless it has detached. A job that has
+# only detached is no success.
+#
+#     sh tests/cli/processes/test_command_failed.sh build/debug/dlock
+# shellcheck disable=SC2016,SC2034,SC2154 # many strings are for eval, or for other shells
+set -u
+
+dlock=$(realpath "${1:?usage: sh tests/cli/processes/test_command_failed.sh PROGRAM}")
+cd "$(dirname "$0")/../../.." || exit 1
+. tests/harness/command/command.sh
+export socket
+
+# worker NAME [ACTION]: after TERM it notes whether the lock is held, and then does ACTION.
+cat >"$work/worker" <<'END'
+trap 'redis-cli -s "$socket" exists "$1" >"$work/$1.held"; ${2-exit}' TERM
+echo $$ >"$work/$1.pid"
+while [ -d "$work" ]; do sleep 0.1; done
+END
+
+# leaves_worker KEY STATUS LINE [OPTION...]: starts a script that runs LINE, and exits with STATUS.
+# These jobs run side by side, because dlock gives their workers five seconds.
+leaves_worker() {
+    key=$1 script="$3
+        until [ -s \"\$work/$1.pid\" ]; do sleep 0.1; done; exit $2"
+    shift 3
+    env --default-signal "$dlock" "$@" "$key" sh -c "$script" >"$work/client.$key.out" 2>&1 &
+    echo $! >"$work/client.$key.pid"
+    children="$children $!"
+}
+worker_of() { cat "$work/$1.pid"; }
+was_ended() { has_exited "$(worker_of "$1")" && is "$(cat "$work/$1.held")" 1; }
+runs_on() { [ ! -e "$work/$1.held" ] && kill -s KILL "$(worker_of "$1")"; }
+
+worker='sh "$work/worker" "$DLOCK_KEY"'
+leaves_worker plain 3 "$worker &"
+leaves_worker stubborn 3 "$worker : &" --grace 3
+leaves_worker stopped 3 "$worker & (sleep 2; kill -s STOP \$!) &"
+leaves_worker success 0 "$worker &"
+leaves_worker closed 3 "$worker &" -o
+leaves_worker setsid 3 "setsid $worker &"
+leaves_worker nohup 3 "nohup $worker &"
+leaves_worker child 3 "nohup sh -c 'env --default-signal=HUP $worker; true' &"
+leaves_worker filter 3 '(echo $$ >"$work/filter.pid"; sleep 1; echo mailed >"$work/log") &'
+
+check 'a worker is ended under the lock' eval 'exits plain 3 && was_ended plain'
+check 'the message names it, and what prevents that' \
+    eval 'says "has ended its process" && says "with setsid, or pass -o"'
+check 'a worker that goes on after TERM gets KILL' \
+    eval 'exits stubborn 3 && has_exited "$(worker_of stubborn)" && says killed'
+check 'a stopped worker can clean up' eval 'exits stopped 3 && was_ended stopped'
+check 'after a success it runs on' eval 'exits success 0 && runs_on success'
+check 'so it does with -o' eval 'exits closed 3 && runs_on closed && says_nothing'
+for how in setsid nohup child; do
+    check "a detached process runs on: $how" \
+        eval 'exits $how 3 && runs_on $how && says "has left" && not says "has ended"'
+done
+check 'a filter can finish its output' eval 'exits filter 3 && [ -s "$work/log" ]'
+
+# ----------------------------------------------------------------------------------------- setsid
+
+is_done() { is "$(redis get "{$key}:once:v1")" 'done'; }
+cat >"$work/migrate" <<'END'
+#!/bin/sh
+redis-cli -s "$socket" exists "$DLOCK_KEY" >"$work/migrate.held"
+exit "$1"
+END
+chmod +x "$work/migrate"
+
+key=migration
+run 60 "$dlock" --once v1 $key setsid "$work/migrate" 3
+check 'setsid: the job runs under the lock, and its failure counts' \
+    eval 'is "$status" 3 && is "$(cat "$work/migrate.held")" 1 && not is_done'
+run 60 "$dlock" --once v1 $key env setsid sleep 600
+check 'a setsid that dlock cannot see: the job is ended, and is not done' \
+    eval 'is "$status" 64 && says "use setsid -w" && not is_done && not says "has left"'
+run 60 "$dlock" --once v1 $key env setsid -w "$work/migrate" 0
+check 'with -w it is done' eval 'is "$status" 0 && is_done'
+
+daemon='echo $$ >"$work/$DLOCK_KEY.pid"; exec sleep 600'
+for start in '-o daemon1 setsid' 'daemon2 env setsid'; do
+    key=$(echo "$start" | grep -o 'daemon.')
+    # shellcheck disable=SC2086 # words
+    run 60 "$dlock" $start sh -c "$daemon"
+    check "dlock $start starts a daemon" \
+        eval 'is "$status" 0 && until_true 30 [ -s "$work/$key.pid" ] && runs_on "$key"'
+done
+
+echo "$passed passed, $failed failed"
+[ "$failed" -eq 0 ]
