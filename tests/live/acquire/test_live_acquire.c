@@ -217,7 +217,7 @@ TEST(a_release_is_true_once_and_a_second_one_is_lost_without_io, LIVE)
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
     warm_up(live);
-    assert_yes(dlock_acquire(live->factory, &lock, "k", NULL), &lock);
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &ten_seconds), &lock);
     int64_t scripts = server_scripts(&live->server);
     assert_yes(dlock_release(&lock), &lock);
     assert_int_equal(server_scripts(&live->server), scripts + 1);
@@ -430,7 +430,7 @@ TEST(a_held_handle_cannot_acquire_and_keeps_what_it_has, LIVE)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
-    assert_yes(dlock_acquire(live->factory, &lock, "k", NULL), &lock);
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &ten_seconds), &lock);
     int64_t heard = server_heard(&live->server);
     assert_no(dlock_acquire(live->factory, &lock, "other", NULL), &lock, DLOCK_ARGUMENT);
     assert_int_equal(server_heard(&live->server), heard);

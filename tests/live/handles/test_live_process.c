@@ -201,7 +201,7 @@ TEST(a_process_stopped_beyond_its_lease_knows_at_its_first_question, LIVE)
     assert_int_equal(waitpid(pid, &status, WUNTRACED), pid);
     assert_true(WIFSTOPPED(status));
     server_soon(&live->server, "EXISTS k", 0);
-    dlock_options waits = {.wait_ms = 5000};
+    dlock_options waits = {.expiry_ms = AMPLE_MS, .wait_ms = 5000};   /* a renewal would be heard */
     assert_yes(dlock_acquire(live->factory, &next, "k", &waits), &next);
     int64_t heard = server_heard(&live->server);
     assert_int_equal(kill(pid, SIGCONT), 0);
