@@ -1,6 +1,7 @@
 /* See listener.h. */
 #include "cli/job/listener.h"
 
+#include "cli/system/descendants.h"
 #include "cli/system/signals.h"
 #include "cli/system/system.h"
 
@@ -40,8 +41,8 @@ void listener_start(struct listener *listener, const struct settings *settings, 
         pid_t child = fork();
         if (child == 0) {
             setpgid(0, group);   /* before it closes the gate */
-            system_set_name("lock-listener");
-            set_title(settings, "lock-listener");
+            system_set_name(LISTENER_NAME);
+            set_title(settings, LISTENER_NAME);
             signals_listen(ends[0]);
         }
 

@@ -41,6 +41,11 @@ leaves_worker closed 3 "$worker &" -o
 leaves_worker setsid 3 "setsid $worker &"
 leaves_worker nohup 3 "nohup $worker &"
 leaves_worker child 3 "nohup sh -c 'env --default-signal=HUP $worker; true' &"
+leaves_worker wrapped 3 "timeout 600 setsid -w $worker &"
+leaves_worker mixed 3 "(setsid sleep 20 & $worker; true) &"
+leaves_worker inner 3 "nohup $dlock inner.2 $worker &"
+leaves_worker inner_slow 3 "$dlock --lease 600 inner_slow.2 $worker : &" --grace 2
+leaves_worker held 3 "(setsid $worker &) | $dlock --until-input hold held.2 &"
 leaves_worker filter 3 '(echo $$ >"$work/filter.pid"; sleep 1; echo mailed >"$work/log") &'
 
 check 'a worker is ended under the lock' eval 'exits plain 3 && was_ended plain'
@@ -55,7 +60,24 @@ for how in setsid nohup child; do
     check "a detached process runs on: $how" \
         eval 'exits $how 3 && runs_on $how && says "has left" && not says "has ended"'
 done
+check 'so does a wrapper that only waits for it' eval 'exits wrapped 3 && runs_on wrapped'
+check 'but a detached sibling spares no worker' eval 'exits mixed 3 && was_ended mixed'
+check 'an inner dlock under nohup keeps its job and its lock' \
+    eval 'exits inner 3 && is "$(redis exists inner.2)" 1 && runs_on inner'
+check 'an inner dlock that gets KILL leaves no lock' \
+    eval 'exits inner_slow 3 && is "$(redis exists inner_slow.2)" 0'
+check 'hold --until-input lasts as long as a detached step' \
+    eval 'exits held 3 && not says "has ended" && is "$(redis exists held.2)" 1 && runs_on held'
 check 'a filter can finish its output' eval 'exits filter 3 && [ -s "$work/log" ]'
+
+# A signal that the command has handled can be a reload.
+reload='trap ": >\"\$work/\$DLOCK_KEY.got\"" HUP; kill -s HUP "$(cat "$work/client.$DLOCK_KEY.pid")"
+    until [ -e "$work/$DLOCK_KEY.got" ]; do sleep 0.1; done'
+started='until [ -s "$work/client.$DLOCK_KEY.pid" ]; do sleep 0.1; done'
+leaves_worker reloaded 0 "$started; $reload; setsid $worker &"
+leaves_worker hung_up 0 "$started; $reload; $worker &"
+check 'after a HUP, a daemon runs on' eval 'exits reloaded 0 && runs_on reloaded'
+check 'and a worker does not' eval 'exits hung_up 0 && was_ended hung_up'
 
 # ----------------------------------------------------------------------------------------- setsid
 
@@ -74,7 +96,9 @@ check 'setsid: the job runs under the lock, and its failure counts' \
 run 60 "$dlock" --once v1 $key env setsid sleep 600
 check 'a setsid that dlock cannot see: the job is ended, and is not done' \
     eval 'is "$status" 64 && says "use setsid -w" && not is_done && not says "has left"'
-run 60 "$dlock" --once v1 $key env setsid -w "$work/migrate" 0
+run 60 "$dlock" --once v1 $key bash -c 'sleep 0; exec setsid sleep 600'
+check 'also if its shell has run a program first' eval 'is "$status" 64 && not is_done'
+run 60 "$dlock" --once v1 $key env setsid -w sh -c 'sleep 3 & exit 0'
 check 'with -w it is done' eval 'is "$status" 0 && is_done'
 
 daemon='echo $$ >"$work/$DLOCK_KEY.pid"; exec sleep 600'
