@@ -92,7 +92,7 @@ done
 
 for sample in Dockerfile Deployment; do
     run 60 /usr/bin/python3 tests/building/manual/container.py "$sample" none
-    check "$sample: a service needs no --drain" eval 'says worker && not says drain'
+    check "$sample: a service needs no --drain" eval 'says worker && ! says drain'
 done
 
 pod failing CronJob
