@@ -175,8 +175,12 @@ static void name_twice(const struct scene *scene)
 
 /* ------------------------------------------------------------------- a replica takes over */
 
-/* `how` is an enum layout, plus CONTROL for ?replicas=0. */
-enum { CONTROL = 0x100 };
+/* `how` is an enum layout, plus CONTROL for ?replicas=0, and LATE. */
+enum { CONTROL = 0x100, LATE = 0x200 };
+
+/* The far side fails over long before the timeout that dlock has seen, which is a window of
+ * docs/set-ups.md. So a case's lease outlasts that window, or its failover is LATE by this time. */
+enum { CLUSTER_WINDOW_MS = 14000 };
 
 static bool is_control(const struct scene *scene)
 {
@@ -185,7 +189,7 @@ static bool is_control(const struct scene *scene)
 
 static void open_group(const struct scene *scene)
 {
-    stage_open_group((enum layout)(scene->how & ~CONTROL), is_control(scene));
+    stage_open_group((enum layout)(scene->how & ~(CONTROL | LATE)), is_control(scene));
 }
 
 /* Host A stays with the master. It has a holder that renews, and a waiter that connects only after
@@ -204,6 +208,9 @@ static void partition(const struct scene *scene)
     stage_separate(HOST_A, FAR_HOST);
     stage_wait(1000);
     stage_enter(near);
+    if ((scene->how & LATE) != 0) {
+        stage_wait(CLUSTER_WINDOW_MS);
+    }
 
     stage_fail_over();
     stage_enter(rival);
@@ -274,14 +281,16 @@ const struct scene scenes[] = {
     {"refused-4", "the server's name has two addresses, and the IPv4 one refuses", 10, 3000,
      name_twice, REFUSES_4},
     {"refused-6", "the same for the IPv6 address", 10, 3000, name_twice, REFUSES_6},
-    WITH_CONTROL("split", "a partition separates a master from its replicas and most sentinels", 20,
-                 6000, partition, SENTINELS),
-    WITH_CONTROL("split-replica", "the same, but one replica stays with the master", 20, 6000,
+    WITH_CONTROL("split", "a partition separates a master from its replicas and most sentinels", 24,
+                 10000, partition, SENTINELS),
+    WITH_CONTROL("split-replica", "the same, but one replica stays with the master", 24, 10000,
                  partition, REPLICA_STAYS),
-    WITH_CONTROL("split-single", "the same as split, but each URL lists one sentinel", 20, 6000,
+    WITH_CONTROL("split-single", "the same as split, but each URL lists one sentinel", 24, 10000,
                  partition, ONE_SENTINEL),
-    WITH_CONTROL("split-cluster", "a partition separates a master from the rest of its cluster", 20,
-                 6000, partition, CLUSTER),
+    WITH_CONTROL("split-cluster", "a partition separates a master from the rest of its cluster", 34,
+                 20000, partition, CLUSTER),
+    WITH_CONTROL("split-short", "the same, with a short lease and a later failover", 34, 6000,
+                 partition, CLUSTER | LATE),
     WITH_CONTROL("lost", "under Sentinel, a master crashes before it has replicated a grant", 15,
                  120000, lose_grant, SENTINELS),
     WITH_CONTROL("lost-cluster", "the same in a cluster", 15, 120000, lose_grant, CLUSTER),

@@ -101,9 +101,9 @@ check "ended early: the machine's interfaces and hosts are as before" untouched
 
 # The cases mostly wait, so all run at once.
 failovers=$("$network" --list | awk '$1 ~ /^(split|lost)/ { print $1 }' | paste -sd,)
-run 300 "$network" --jobs 12 --cases "$failovers"
+run 300 "$network" --jobs 14 --cases "$failovers"
 check 'failovers: no second holder without an option' is "$status" 0
-check 'failovers: each control has two holders' is "$(grep -c 'replicas=0: two holders' "$out")" 6
+check 'failovers: each control has two holders' is "$(grep -c 'replicas=0: two holders' "$out")" 7
 leaves_nothing failovers
 
 # --------------------------------------------------------------------------- a lock that is none
