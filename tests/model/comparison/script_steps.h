@@ -168,6 +168,7 @@ static void step_look(int lock)
 {
     struct line line = {0};
     bool inspects = one_in(3);
+    model_switches(both.model)->started_us = both.is_young ? both.clock_us : 0;
     line_script(&line, inspects ? DLOCKI_LUA_INSPECT_SHA1 : DLOCKI_LUA_BREAK_SHA1, lock);
     ask_both(&line, inspects ? INSPECT_LEASE : NO_LEASE);
 }

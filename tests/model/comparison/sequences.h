@@ -29,11 +29,24 @@ static void begin_anew(void)
     both.torn = false;
 }
 
+/* A break asks whether its server has started in the last minute. That must not change midway. */
+static bool stays_young(void)
+{
+    while (true) {
+        int64_t age_ms = 1000 * server_info(&both.server, "server", "uptime_in_seconds");
+        if (age_ms < DLOCKI_LOADING_MS - 10000 || age_ms > DLOCKI_LOADING_MS + 1000) {
+            return age_ms < DLOCKI_LOADING_MS;
+        }
+        pause_ms(100);
+    }
+}
+
 static void sequence_begin(uint64_t seed, bool own_clock)
 {
     if (both.torn || seed % 64 == 0) {
         begin_anew();
     }
+    both.is_young = stays_young();
     both.torn = true;
     both.seed = seed;
     both.random = seed;

@@ -61,6 +61,7 @@ static struct {
     int64_t clock_us;                    /* the model's                         */
     int64_t began;                       /* now_ms() at the sequence's first step */
     bool own_clock;                      /* scripts read the clock themselves   */
+    bool is_young;                       /* the real one, for this whole sequence */
     bool tells;
     uint64_t seed;
     uint64_t random;
