@@ -55,8 +55,12 @@ check '--drain, then dlock and its guard killed: the worker gets TERM' gets work
 both_quit
 
 run 20 "$dlock" left sh -c 'sleep 600 & echo $! >"$work/left"; exit 3'
-check 'the command exits: its status passes, and its children go on' \
-    eval 'is "$status" 3 && sleep 0.2 && ! has_exited "$(cat "$work/left")"'
+check 'the command fails: its status passes, and its children are ended' \
+    eval 'is "$status" 3 && has_exited "$(cat "$work/left")" && says "has ended its process"'
+
+run 20 "$dlock" left sh -c 'sleep 600 & echo $! >"$work/left"'
+check 'the command succeeds: its children go on' \
+    eval 'is "$status" 0 && sleep 0.2 && ! has_exited "$(cat "$work/left")"'
 kill "$(cat "$work/left")"
 
 check 'the command exits: dlock names what it has left' says "process $(cat "$work/left") ("

@@ -107,17 +107,29 @@ TEST(a_lost_reply_with_no_attempt_left_is_unreachable_and_undone, LIVE)
     live_end(live);
 }
 
-TEST(a_lost_reply_is_undone_by_a_call_on_another_key_or_by_close, LIVE)
+/* Leaves a lock on "k" whose reply was lost. On a busy machine the key can be gone already,
+ * because the call may send the undo itself. So this tries again. */
+static void leave_lost_lock(struct live *live)
 {
-    struct live *live = live_of(state);
-    for (int by_close = 0; by_close < 2; by_close++) {
+    for (int i = 0; i < 20; i++) {
         dlock_lock lock = DLOCK_INIT;
-        dlock_lock other = DLOCK_INIT;
         through_proxy(live, SHORT_MS);
         proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_HANG_UP, .word = "EVALSHA"});
         assert_no(dlock_acquire(live->factory, &lock, "k", &once), &lock, DLOCK_UNREACHABLE);
         proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_PASS});
-        assert_int_equal(server_integer(&live->server, "EXISTS k"), 1);
+        if (server_integer(&live->server, "EXISTS k") == 1) {
+            return;
+        }
+    }
+    fail_msg("no lost reply has left its lock");
+}
+
+TEST(a_lost_reply_is_undone_by_a_call_on_another_key_or_by_close, LIVE)
+{
+    struct live *live = live_of(state);
+    for (int by_close = 0; by_close < 2; by_close++) {
+        dlock_lock other = DLOCK_INIT;
+        leave_lost_lock(live);
         for (int i = 0; by_close == 0 && i < 10; i++) {
             pause_ms(40);       /* after a failure a debt may rest for a while */
             assert_yes(dlock_acquire(live->factory, &other, "other", &once), &other);
