@@ -125,8 +125,9 @@ on open config set requirepass '' >/dev/null
 put "$file" "unix://$work/open.sock"
 client open --url-file "$file" --lease "$(stretched 9)" --grace 0.1
 holds open && on open config set requirepass admin >/dev/null 2>&1 && accept open one
-on open client kill type normal >/dev/null
-until_true 30 eval 'on open info errorstats | grep -q NOAUTH'
+on open config resetstat >/dev/null && on open client kill type normal >/dev/null
+# Redis 7 calls a long command without a login a protocol error.
+until_true 30 eval 'on open info errorstats | grep -qE "_(NOAUTH|ERR):"'
 put "$file" "unix://app:one@$work/open.sock"
 check 'a connection without a login is replaced' \
     eval 'until_true 15 is_connected open && leaves open'
