@@ -41,6 +41,7 @@ TEST(a_blocking_lookup_skips_no_check_of_the_map)
 
     outage_begins(FAILS);
     several_start(HOME);
+    run(2 * (int64_t)DLOCKI_LOADING_MS);   /* a young server would defer the first acquire */
     reconnects();
     locks_nowhere();
 
