@@ -39,6 +39,7 @@ struct sent {
     int kind;
     bool fenced;
     bool plain;
+    bool takes_any_reply;   /* the library skips nested arrays in it, and it grants nothing */
     char letter;
     int64_t expiry_ms;
     int64_t at;   /* when its last byte left */
