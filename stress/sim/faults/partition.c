@@ -87,6 +87,7 @@ int64_t partition_plan(struct world *world, int64_t lease_us)
     draw_sides(world, partition);
     partition->resets =
         is_crash(world) ? one_in(world, 2) : world->one_fault.fault == FAULT_RESET_PARTITION;
+    /* An old master with a longer node timeout than the others would reject no keys. */
     partition->stays_up = world->cluster.stands && one_in(world, 2);
     partition->promotes_us = draw_promotion_us(world);
     partition->length_us = draw_length_us(world, partition->promotes_us, lease_us);
