@@ -148,14 +148,27 @@ same_set 'that picture has the measured figures' \
     "$(grep -o '>[0-9]* ([0-9]*' docs/hand-offs.svg | tr -d '>(' | most_hand_offs)" \
     "$(measured_of_shown | awk -F '|' '{ print $2, $3 }' | most_hand_offs)"
 
-with_comma() { echo "$1" | sed 's/...$/,&/'; }
-mutants=$(cat tests/mutants/*.txt tests/mutants/*/*.txt | grep -c '^[a-z]')
-states README.md 'number of mutants' "$(with_comma $((mutants - mutants % 500))) planted bugs"
-
 for page in README.md docs/contributing/benchmarks.md; do
     states $page "header's lines" "$((($(wc -l <dlock.h) + 500) / 1000)),000 lines"
     states $page "header's bytes" "$(wc -c <dlock.h | awk '{ printf "%.1f MB", $1 / 1e6 }')"
 done
+
+# --- the README's faults
+
+quoted() { grep -o '`[^`]*`' | tr -d '`'; }
+claims() { table docs/contributing/testing.md fault; }
+same_set 'each fault of the README has tests' \
+    "$(table README.md fault | names)" "$(claims | names | grep -vxE 'any|')"
+none 'those tests exist' "$(
+    claims | cut -d '|' -f 3 | quoted | while read -r name; do
+        grep -qrF -e "TEST($name)" -e "TEST($name," -e "check '$name'" -e "check \"$name\"" tests ||
+            grep -qE "^ *(\{|WITH_CONTROL\()\"$name\"," stress/network/cases.c || echo "$name"
+    done
+)"
+
+in_renewal() { as_one_line docs/renewal.md | grep -oE "$1" | grep -oE '[0-9]+ s'; }
+states README.md 'outage that a lock survives' "$(in_renewal 'or [0-9]+ s by default')"
+states README.md 'outage that a job survives' "$(in_renewal '[0-9]+ s with the default lease')"
 
 # --- the reference and the code
 
@@ -204,7 +217,6 @@ none "the pages have each name of the header's rules" "$(
 # --- the page on reading the code
 
 reading=docs/contributing/reading.md
-quoted() { grep -o '`[^`]*`' | tr -d '`'; }
 none "$reading names only files that exist" "$(
     quoted <$reading | grep -E '^[a-z_/]*(/|\.h|\.lua)$' | while read -r path; do
         [ -e "$path" ] || [ -e "src/$path" ] || echo "$path"
