@@ -7,6 +7,8 @@
 
 #include "replicated.h"
 
+#include "pairs.h"
+
 #include <atomic>
 #include <thread>
 

@@ -5,14 +5,13 @@
 #define BENCH_PAIRS_H
 
 #include "support.h"
+#include "support/failure.h"
 
 #include <functional>
 
 namespace {
 
 enum { ANSWER_MS = 10000 }; /* longer than any pause that other programs force upon a server */
-
-std::string failure;
 
 /* Passes on the result of a call on this lock. */
 inline bool succeeded(bool result, const dlock_lock *lock)

@@ -1,4 +1,4 @@
-/* Sentinel or a cluster for replicas.cc, with one replica for each master or with none.
+/* Sentinel or a cluster for a benchmark, with one replica for each master or with none.
  *
  * A distant master announces the address of a proxy. So its clients and its replica are each one
  * round trip away. A function that fails returns false, and sets `failure`. */
@@ -7,7 +7,7 @@
 
 #include "peers/proxy.h"
 
-#include "pairs.h"
+#include "support/failure.h"
 #include "tests/harness/servers/fleet.h"
 #include "tests/harness/servers/nodes.h"
 
@@ -42,10 +42,14 @@ public:
     const std::string &url() const { return url_; }
     std::string master_url() const { return "redis://" + address_of(ports_[0]); }
 
-    /* Kills the replica of the first master. */
-    void kill_replica() { member_kill(&members()[layout_.is_cluster ? MASTERS : 1]); }
+    /* This URL leads past the proxy. */
+    std::string own_master_url() { return "redis://" + address_of(members()[0].port); }
 
+    /* These four concern the first master. */
+    void kill_replica() { member_kill(first_replica()); }
+    pid_t replica() { return first_replica()->pid; }
     pid_t master() { return members()[0].pid; }
+    const peers::proxy &proxy() const { return proxies_[0]; }
 
     /* The sentinels, or the other masters. */
     std::vector<pid_t> electors()
@@ -69,6 +73,7 @@ private:
     }
 
     member *members() { return layout_.is_cluster ? nodes_.members : fleet_.members; }
+    member *first_replica() { return &members()[layout_.is_cluster ? MASTERS : 1]; }
 
     bool ask(int index, const std::string &command)
     {

@@ -64,6 +64,7 @@ inline void json(FILE *out, const results &found)
             bench::machine().c_str(), found.server.c_str(), found.batch_seconds);
     json_comparison(out, "", found, found.loopback);
     json_comparison(out, "delayed_", found, found.delayed);
+    json_comparison(out, "sentinel_", found, found.sentinel);
     fputs("}\n", out);
 }
 

@@ -23,7 +23,8 @@ const char LEGEND[] =
     "  PING      the round trip while the processes are running\n"
     "  proxy     the share of one processor that the proxy used\n"
     "JVMs that share few processors slow each other, so compare Redisson with 2 processes too.\n"
-    "It is left out of the scenarios with 32.\n";
+    "It is left out of the scenarios with 32.\n"
+    "Under Sentinel, only dlock and Redisson wait for the replica.\n";
 
 /* One column of a table: its title, and then a cell for each library. */
 using cells = std::vector<std::string>;
@@ -146,6 +147,7 @@ inline void print(const results &found)
     printf("A batch lasts %.2f s.\n", found.batch_seconds);
     print_details(found, found.loopback, {PING});
     print_details(found, found.delayed, {PING, PROXY});
+    print_details(found, found.sentinel, {PING, PROXY});
     print_summary(found, 0, {PAIR, SERVER});
     for (size_t i = 1; i < found.scenarios.size(); i++) {
         if (found.scenarios[i].processes != SUMMARY_PROCESSES) {

@@ -67,6 +67,7 @@ struct results {
     std::vector<scenario> scenarios;   /* the first one has one process */
     comparison loopback;
     comparison delayed;
+    comparison sentinel;   /* as far away as `delayed`, and so is the master's replica */
 };
 
 /* One figure that sums up all rounds. */

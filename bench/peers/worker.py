@@ -1,6 +1,6 @@
 """Takes a lock with redis-py or dlock's package, again and again. peers.cc says how it is told to.
 
-    worker.py PORT
+    worker.py PORT [URL_FOR_DLOCK]
 """
 import sys
 import time
@@ -29,7 +29,7 @@ def take_turns(lock, hold, until):
 
 
 client = redis.Redis("127.0.0.1", int(sys.argv[1]))
-locks = dlock.Locks(f"redis://127.0.0.1:{sys.argv[1]}")
+locks = dlock.Locks("".join(sys.argv[2:]) or f"redis://127.0.0.1:{sys.argv[1]}")
 for line in sys.stdin:
     library, hold_ms, until = line.split()
     try:
