@@ -3,6 +3,7 @@
 #include "tests/engine/names/wrong_answers_setups.h"
 #include "tests/engine/names/wrong_answers_acquires.h"
 #include "tests/engine/names/real_moves.h"
+#include "tests/engine/names/brief_moves.h"
 #include "tests/engine/names/old_answers.h"
 #include "tests/engine/names/rotating_names.h"
 
