@@ -8,7 +8,7 @@
  *
  * - That check is at most 100 ms late, apart from the 20 ms for each ticket, and from a retry_count
  *   that replaces the check after its own lease.
- * - The lease is the 2 s of a hand-off that is about to be confirmed.
+ * - The lease is the 2 s of a hand-off, which its waiter is expected to confirm.
  * - No script has made the change: an operator has deleted a key, or the first waiter has died.
  * - An operator has deleted the list of sharers. They may still work, so a waiter that leaves does
  *   not serve the queue.
@@ -117,12 +117,22 @@ static void sleep_update(const struct hand *hand, const struct view *view, struc
     }
 }
 
+/* A snapshot or a promoted replica can bring back the ticket of a call that has had its grant. No
+ * script can tell that ticket from a waiter's, so its hand-off warns no waiter either. */
+static bool is_served_again(const struct server *server, const struct hand *hand, const char *owner)
+{
+    const struct holder *known = holder_find(&server->places[hand->key].holders, owner);
+    return hand->doing != ASKING && hand->options.expiry_ms > 2 * BRIEF_MS && known != NULL &&
+           known->granted_at == hand->client->world->now;
+}
+
 /* Is it the lease of a hand-off that a waiter is about to confirm? Of a waiter that has left, only
  * the length of a new lease can tell. */
-static bool is_brief(struct world *world, const struct holder *holder, int64_t left_us)
+static bool is_brief(struct world *world, const struct server *server, const struct holder *holder,
+                     int64_t left_us)
 {
     const struct hand *hand = hand_of(world, holder->owner);
-    if (hand == NULL) {
+    if (hand == NULL || is_served_again(server, hand, holder->owner)) {
         return llabs(left_us - BRIEF_MS * MS) <=
                BRIEF_MS * MS / 100 + slew_us(world, BRIEF_MS * MS);
     }
@@ -135,7 +145,7 @@ static bool awaits_brief_lease(struct world *world, const struct view *view, int
         const struct holder *holder = &view->holders.all[i];
         int64_t ends_at = server_true_time(world, view->server, holder->ends_us);
         if (llabs(ends_at - fits_at) <= ROUNDED_US &&
-            is_brief(world, holder, ends_at - world->now)) {
+            is_brief(world, view->server, holder, ends_at - world->now)) {
             return true;
         }
     }

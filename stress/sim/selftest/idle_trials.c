@@ -191,6 +191,29 @@ static bool follows_a_hand_off(struct world *world, bool excuse)
     return sleeps_for(world, 2400);
 }
 
+/* The script leaves this lease to a hand that holds the lock since an earlier grant. */
+static bool follows_a_holder(struct world *world, bool is_new_grant, int lease_ms)
+{
+    struct holders *known = &world->servers[0].places[0].holders;
+    waiter_begin(world, LONG_MS, 1);
+    hand_wait(world, 1, HOLDER, LONG_MS)->doing = HOLDING;
+    holders_read(world, world->servers, 0, known);
+    known->all[0].granted_at = is_new_grant ? world->now : world->now - SECOND;
+
+    script_run(world, 0, lease_ms);
+    return sleeps_for(world, 2400);
+}
+
+static bool follows_a_used_ticket(struct world *world, bool excuse)
+{
+    return follows_a_holder(world, excuse, BRIEF_MS);
+}
+
+static bool follows_a_used_ticket_with_its_lease(struct world *world, bool excuse)
+{
+    return follows_a_holder(world, true, excuse ? BRIEF_MS : BRIEF_MS / 2);
+}
+
 static bool follows_a_poller(struct world *world, bool excuse)
 {
     waiter_begin(world, LONG_MS, 1);
@@ -383,6 +406,8 @@ const struct trial idle_trials[] = {
     {misses_a_deletion, "its check has not been due since an operator deleted the lock"},
     {follows_a_waiter_that_left, "no script has removed the waiter that was warned"},
     {follows_a_hand_off, "the lease that it misses was about to be confirmed"},
+    {follows_a_used_ticket, "the holder's lease that it misses is from a second hand-off"},
+    {follows_a_used_ticket_with_its_lease, "that second hand-off has the lease of 2 s"},
     {follows_a_poller, "the ticket without an inbox that is ahead of it still has its waiter"},
     {follows_dead_tickets, "more dead tickets are ahead than a script skips"},
     {misses_a_free_seat, "it does not fit on the seat that has come free"},
