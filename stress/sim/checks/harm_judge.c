@@ -85,6 +85,7 @@ static void note_success(struct world *world, struct socket *socket, const struc
 {
     struct client *client = &world->clients[socket->client];
     int64_t *works_since = &client->works_since[socket->server];
+    socket->route.worked_at = socket->route.has_worked ? socket->route.worked_at : world->now;
     socket->route.has_worked = true;
     if (*works_since == 0 || is_disturbed(client, socket->server, *works_since)) {
         *works_since = world->now;

@@ -120,6 +120,7 @@ struct route {
     bool follows_failure;   /* a moment ago the client dialled an address that is no use   */
     bool is_outdated;       /* a lookup that was under way at the dial lacks the address   */
     bool says_stay;         /* a reply to this scout was a reason not to move              */
+    int64_t worked_at;      /* has_worked has been true since then                         */
     int64_t overdue_at;     /* a slow login has delayed a command beyond its lease until then */
     int64_t wrong_since;    /* each answer for its name has been wrong; 0 = the last was not */
     int late_answers;       /* such answers after MISSING_US, a refresh apart              */
