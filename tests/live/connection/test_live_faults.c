@@ -107,21 +107,21 @@ TEST(a_lost_reply_with_no_attempt_left_is_unreachable_and_undone, LIVE)
     live_end(live);
 }
 
-/* Leaves a lock on "k" whose reply was lost. On a busy machine the key can be gone already,
- * because the call may send the undo itself. So this tries again. */
+/* Leaves a lock on "k" whose reply was lost. The proxy's socket has another name meanwhile, so that
+ * the call cannot connect again and send the undo itself. */
 static void leave_lost_lock(struct live *live)
 {
-    for (int i = 0; i < 20; i++) {
-        dlock_lock lock = DLOCK_INIT;
-        through_proxy(live, SHORT_MS);
-        proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_HANG_UP, .word = "EVALSHA"});
-        assert_no(dlock_acquire(live->factory, &lock, "k", &once), &lock, DLOCK_UNREACHABLE);
-        proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_PASS});
-        if (server_integer(&live->server, "EXISTS k") == 1) {
-            return;
-        }
-    }
-    fail_msg("no lost reply has left its lock");
+    dlock_lock lock = DLOCK_INIT;
+    char hidden[SERVER_PATH_MAX + 8];
+    through_proxy(live, 10000);
+    (void)snprintf(hidden, sizeof hidden, "%s.hidden", live->proxy.socket);
+
+    assert_int_equal(rename(live->proxy.socket, hidden), 0);
+    proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_HANG_UP, .word = "EVALSHA"});
+    assert_no(dlock_acquire(live->factory, &lock, "k", &once), &lock, DLOCK_UNREACHABLE);
+    proxy_set(&live->proxy, &(struct proxy_plan){.fault = PROXY_PASS});
+    assert_int_equal(rename(hidden, live->proxy.socket), 0);
+    assert_int_equal(server_integer(&live->server, "EXISTS k"), 1);
 }
 
 TEST(a_lost_reply_is_undone_by_a_call_on_another_key_or_by_close, LIVE)
