@@ -216,6 +216,7 @@ static void partition(const struct scene *scene)
     stage_enter(rival);
     stage_require_grant(1 << HOST_B, 0);
     stage_wait(4000);
+    stage_time_out_master();
     stage_mend();
     stage_wait(5000);
 }

@@ -9,6 +9,7 @@ enum {
     NEAR_SENTINEL = FLEET_SERVERS,
     PATIENT_MS = 60000,
     HURRIED_MS = 2000,
+    REJOIN_MS = 5000,   /* with a shorter timeout, Redis would pause less after a partition */
     ASK_MS = 5000,
     REPLY_MAX = 256
 };
@@ -115,6 +116,16 @@ bool group_hurry(struct group *group)
 bool group_calm(struct group *group)
 {
     return set_far_timeout(group, PATIENT_MS);
+}
+
+/* Only a cluster's master has a timeout of its own. */
+bool group_master_has_timed_out(struct group *group)
+{
+    char info[REPLY_MAX];
+    return group->layout != CLUSTER ||
+           (ask(link_to(group, 0), info, "CONFIG SET cluster-node-timeout %d", REJOIN_MS) &&
+            ask(link_to(group, 0), info, "CLUSTER INFO") &&
+            strstr(info, "cluster_state:fail") != NULL);
 }
 
 /* WAIT covers only the writes of its own connection, and those before them. */

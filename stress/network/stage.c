@@ -341,6 +341,11 @@ void stage_fail_over(void)
     require(group_calm, "the far servers accept no longer timeout");
 }
 
+void stage_time_out_master(void)
+{
+    require(group_master_has_timed_out, "the old master does not notice the partition");
+}
+
 /* ------------------------------------------------------------------------------- the outcome */
 
 /* The longest from a note of this kind to the next of that, less what the call was told to wait.

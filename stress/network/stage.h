@@ -106,6 +106,9 @@ void stage_crash_master(void);
 /* Lets the far host replace the master, and waits until it has. */
 void stage_fail_over(void);
 
+/* Where all nodes have one timeout, it has passed for the old master too after a failover. */
+void stage_time_out_master(void);
+
 /* The number of acquisitions by the processes on these hosts; bit h stands for host h. */
 uint64_t stage_acquired(int hosts);
 
