@@ -75,6 +75,30 @@ static bool dlocki_has_promoted(const dlocki_sentinel *leader)
     return dlocki_among("reconf_slaves update_config", state);
 }
 
+/* Has it chosen a replica, and is waiting for that one to become the master? */
+static bool dlocki_is_promoting(const dlocki_sentinel *leader)
+{
+    dlocki_part state = dlocki_info_value(leader->fields, "\nfailover-state\n");
+    return dlocki_among("send_slaveof_noone wait_promotion", state);
+}
+
+/* After a rest, the promotion may be that of a later failover. */
+static void dlocki_promotion_note(dlocki_sentinel *leader, int64_t now)
+{
+    if (!dlocki_is_promoting(leader)) {
+        leader->promotes_since = 0;
+    } else if (leader->promotes_since == 0 || now - leader->flags_at >= DLOCKI_REST_MS) {
+        leader->promotes_since = now;
+    }
+}
+
+/* A promotion takes about a second. But if the replica has died, the leader tries for minutes. */
+static bool dlocki_promotion_is_stuck(const dlocki_sentinel *leader)
+{
+    return leader->promotes_since != 0 &&
+           leader->flags_at - leader->promotes_since >= DLOCKI_STUCK_MS;
+}
+
 /* A failover that is stuck causes only one pause, however often the leader is asked. But if it was
  * last seen long ago, and on another connection, this may be the next one. */
 static int64_t dlocki_warning_ends(const dlocki_sentinel *leader, int64_t now)
@@ -100,6 +124,7 @@ static void dlocki_failover_follow(dlocki_sentinel *sentinel)
         dlocki_pause_confirm(&node->pause, until);
     }
 
+    dlocki_promotion_note(sentinel, node->factory->now);
     sentinel->flags_at = node->factory->now;
     dlocki_sentinel_warns(sentinel, until);
 }

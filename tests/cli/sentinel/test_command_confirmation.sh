@@ -41,9 +41,14 @@ ask "$replica" shutdown nosave >/dev/null 2>&1
 kill -STOP $others
 until_true 60 has_lost_the_others
 
+# After a late grant, the call's time ends before that for the confirmation.
+ask "$master" client pause 2500 write >/dev/null
+key=late && client late -n -v -u "$DLOCK_URL?connect_timeout_ms=1000&command_timeout_ms=3000"
+
 run 60 "$dlock" -n refused true
 check 'without a confirmation: the job does not run' is "$status" 69
 check 'without a confirmation: the error names the replica' says 'a replica does not confirm'
+check 'a late grant: the command tries again too' eval 'exits late 69 && says "waiting up to 10"'
 
 key=once && client once -n
 key=brief && client brief -w 0.5

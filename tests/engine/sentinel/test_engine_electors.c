@@ -338,6 +338,30 @@ TEST(no_word_counts_while_a_sentinel_promotes_a_replica)
     end();
 }
 
+/* The chosen replica has died, so the leader tries for three minutes beside a healthy master. */
+TEST(a_promotion_that_is_stuck_costs_no_lock)
+{
+    static const struct {
+        const char *state;
+        bool is_stuck;
+    } rows[] = {{"send_slaveof_noone", true}, {"wait_promotion", true}, {"wait_start", false}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        dlock_factory *factory = begin_with(NULL);
+        of_sentinel(0)->failover_state = rows[i].state;
+        of_sentinel(0)->failover_flags = "o_down,master,failover_in_progress";
+        silence_the_replica();
+
+        /* After a rest, the promotion may be that of a later failover. */
+        for (int rests = 0; rests < 2; rests++) {
+            assert_false(gets_lock(factory, &(dlock_options){.wait_ms = 4000}));
+            assert_int_equal(gets_lock(factory, &(dlock_options){.wait_ms = 4000}),
+                             rows[i].is_stuck);
+            crowd_run(&the_crowd, 60000);
+        }
+        end();
+    }
+}
+
 TEST(the_leader_of_a_failover_vouches_for_the_replica_that_it_has_promoted)
 {
     dlock_factory *factory = begin_with(NULL);
