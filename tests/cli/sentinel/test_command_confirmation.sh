@@ -44,6 +44,7 @@ until_true 60 has_lost_the_others
 # After a late grant, the call's time ends before that for the confirmation.
 ask "$master" client pause 2500 write >/dev/null
 key=late && client late -n -v -u "$DLOCK_URL?connect_timeout_ms=1000&command_timeout_ms=3000"
+until_true 30 is_granted late
 
 run 60 "$dlock" -n refused true
 check 'without a confirmation: the job does not run' is "$status" 69
