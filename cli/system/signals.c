@@ -204,6 +204,19 @@ bool signals_end(struct signal *signal)
     return false;
 }
 
+bool signals_end_is_pending(struct signal *signal)
+{
+    sigset_t pending;
+    sigpending(&pending);
+    for (int number = 1; number < NSIG; number++) {
+        if (signal_ends(number) && sigismember(&pending, number) == 1) {
+            signals_wait(-1, -1, 0);
+            return signals_end(signal);
+        }
+    }
+    return false;
+}
+
 int signal_status(const struct signal *signal)
 {
     if (signal->origin == FROM_KERNEL || signal->number == SIGINT) {

@@ -59,6 +59,9 @@ void signal_others(int number);
  * Also reaps the orphans that dlock inherits as process 1. */
 bool signals_end(struct signal *signal);
 
+/* The same without signals_wait(). If there is no such signal, all others stay pending. */
+bool signals_end_is_pending(struct signal *signal);
+
 /* The exit status after that signal. Does not return after Ctrl-C or INT: a shell continues its
  * loop or script unless it sees that the signal has killed its child. */
 int signal_status(const struct signal *signal);

@@ -49,6 +49,21 @@ leaves_worker inner_slow 3 "$dlock --lease 600 inner_slow.2 $worker : &" --grace
 leaves_worker held 3 "(setsid $worker &) | $dlock --until-input hold held.2 &"
 leaves_worker filter 3 '(echo $$ >"$work/filter.pid"; sleep 1; echo mailed >"$work/log") &'
 
+# As on a busy host, each step of the worker exits while dlock examines it.
+cat >"$work/slow.c" <<'END'
+#include <sys/syscall.h>
+#include <unistd.h>
+
+pid_t getsid(pid_t pid)
+{
+    usleep(pid != 0 ? 200000 : 0);
+    return syscall(SYS_getsid, pid);
+}
+END
+"${CC:-cc}" -shared -fPIC "$work/slow.c" -o "$work/slow.so"
+LD_PRELOAD=$work/slow.so ASAN_OPTIONS=${ASAN_OPTIONS:-}:verify_asan_link_order=0 \
+    leaves_worker examined 3 "$worker &" --lease 600 --grace 300
+
 check 'a worker is ended under the lock' eval 'exits plain 3 && was_ended plain'
 check 'the message names it, and what prevents that' \
     eval 'says "has ended its process" && says "with setsid, or pass -o"'
@@ -64,6 +79,7 @@ for how in setsid nohup child; do
 done
 check 'so does a wrapper that only waits for it' eval 'exits wrapped 3 && runs_on wrapped'
 check 'but a detached sibling spares no worker' eval 'exits mixed 3 && was_ended mixed'
+check 'nor does a step that has just exited' eval 'exits examined 3 && was_ended examined'
 check 'an inner dlock under nohup keeps its job and its lock' \
     eval 'exits inner 3 && is "$(redis exists inner.2)" 1 && runs_on inner'
 check 'an inner dlock that gets KILL leaves no lock' \
@@ -78,8 +94,49 @@ reload='trap ": >\"\$work/\$DLOCK_KEY.got\"" HUP; kill -s HUP "$(cat "$work/clie
 started='until [ -s "$work/client.$DLOCK_KEY.pid" ]; do sleep 0.1; done'
 leaves_worker reloaded 0 "$started; $reload; setsid $worker &"
 leaves_worker hung_up 0 "$started; $reload; $worker &"
+leaves_worker allowed 0 "$started; $reload; $worker &" -o
+leaves_worker repeated 0 "$started; $reload; $worker &" -o --once v1
+leaves_worker stepping 0 "$started; $reload; (setsid -w $worker; true) &
+    echo \$! >\"\$work/subshell.pid\""
+# Like sudo, this wrapper stays in the job's process group, and would pass HUP on.
+relay='trap "kill \$!" HUP; setsid sh "$work/worker" "$DLOCK_KEY" & wait'
+leaves_worker relayed 0 "$started; $reload; ($relay) &"
 check 'after a HUP, a daemon runs on' eval 'exits reloaded 0 && runs_on reloaded'
 check 'and a worker does not' eval 'exits hung_up 0 && was_ended hung_up'
+check 'with -o, a worker runs on after a HUP' eval 'exits allowed 0 && runs_on allowed'
+check 'but a job of --once is ended, and is not done' \
+    eval 'exits repeated 129 && was_ended repeated && says "not recorded"'
+check 'after a HUP, a script starts no step after its detached one' \
+    eval 'exits stepping 0 && until_true 5 has_exited "$(worker_of subshell)" && runs_on stepping'
+check 'a wrapper that would pass that HUP on does not get it' \
+    eval 'exits relayed 0 && sleep 0.3 && runs_on relayed'
+
+# dlock gets TERM while it waits for the workers. The one under timeout has another process group,
+# so it shows when that wait is over. If the machine stalls for the whole wait, a second TERM is
+# right. So this is retried.
+cat >"$work/fails" <<'END'
+sh "$work/worker" "$DLOCK_KEY" 'echo TERM' >"$work/$DLOCK_KEY.terms" &
+timeout 600 sh "$work/worker" "$DLOCK_KEY.other" &
+until [ -e "$work/$DLOCK_KEY.fails" ]; do sleep 0.1; done
+exit 3
+END
+gets_one_term() {
+    for key in termed1 termed2 termed3; do
+        start "$dlock" --lease 600 --grace 300 $key sh "$work/fails"
+        until_true 30 eval '[ -s "$work/$key.pid" ] && [ -s "$work/$key.other.pid" ] &&
+            [ -n "$(witness)" ]'
+        : >"$work/$key.fails"
+        until_true 30 eval '[ -z "$(witness)" ]'
+        kill "$running"
+        until_true 30 [ -e "$work/$key.other.held" ] && sleep 1
+        kill -s KILL "$(worker_of $key)"
+        ends
+        [ -e "$work/$key.other.held" ] || return
+        ! is "$(cat "$work/$key.terms")" TERM || return 0
+    done
+    return 1
+}
+check 'a TERM during the wait for a worker is its only one' gets_one_term
 
 # ----------------------------------------------------------------------------------------- setsid
 
