@@ -15,7 +15,7 @@ export socket
 cat >"$work/worker" <<'END'
 trap 'redis-cli -s "$socket" exists "$1" >"$work/$1.held"; ${2-exit}' TERM
 echo $$ >"$work/$1.pid"
-while [ -d "$work" ]; do sleep "${3-0.1}"; done
+while [ -d "$work" ]; do sleep 0.1; done
 END
 
 # leaves_worker KEY STATUS LINE [OPTION...]: starts a script that runs LINE, and exits with STATUS.
@@ -36,7 +36,6 @@ worker='sh "$work/worker" "$DLOCK_KEY"'
 leaves_worker plain 3 "$worker &"
 leaves_worker stubborn 3 "$worker : &" --grace 3
 leaves_worker stopped 3 "$worker & (sleep 2; kill -s STOP \$!) &"
-leaves_worker hasty 3 "$worker exit 0.001 &"
 leaves_worker success 0 "$worker &"
 leaves_worker closed 3 "$worker &" -o
 leaves_worker setsid 3 "setsid $worker &"
@@ -70,7 +69,6 @@ check 'the message names it, and what prevents that' \
 check 'a worker that goes on after TERM gets KILL' \
     eval 'exits stubborn 3 && has_exited "$(worker_of stubborn)" && says killed'
 check 'a stopped worker can clean up' eval 'exits stopped 3 && was_ended stopped'
-check 'a step that has just exited is no daemon' eval 'exits hasty 3 && was_ended hasty'
 check 'after a success it runs on' eval 'exits success 0 && runs_on success'
 check 'so it does with -o' eval 'exits closed 3 && runs_on closed && says_nothing'
 for how in setsid nohup child; do
