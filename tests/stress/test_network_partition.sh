@@ -1,5 +1,5 @@
 #!/bin/sh
-# The table "A partition" of docs/set-ups.md. A master, a sentinel and the holders are on the near
+# "A partition" in docs/set-ups.md. A master, a sentinel and the holders are on the near
 # side; the replica, two sentinels and the rivals are on the far side. Each side is a network
 # namespace that only this script uses.
 #
