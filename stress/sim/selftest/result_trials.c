@@ -132,6 +132,15 @@ static bool reports_a_loss(struct world *world, bool excuse)
     return repeat_ends_with(world, hand, DLOCK_LOST);
 }
 
+static bool reports_a_second_grant(struct world *world, bool excuse)
+{
+    rival_grant(world, (excuse ? 1 : 5) * SECOND);
+    struct hand *hand = release_call(world);
+    hand->struck = true;
+    release_run(world, true);
+    return repeat_ends_with(world, hand, DLOCK_LOST);
+}
+
 static bool meets_an_earlier_delay(struct world *world, bool excuse)
 {
     struct server *server = &world->servers[0];
@@ -326,6 +335,7 @@ const struct trial result_trials[] = {
     {distrusts_the_clock, "a jump of the clock has put that rival's fence after its hold"},
     {releases_in_a_moving_slot, "a moving slot keeps it from reading that rival's fence"},
     {reports_a_loss, "no try of the release that gives LOST has found the lock"},
+    {reports_a_second_grant, "the lock that it finds and reports as lost has a later fence"},
     {meets_an_earlier_delay, "only the late delay of an earlier call has found the lock held"},
     {reports_a_loss_in_a_delay, "the lock of a delayed release was gone before the delay ended"},
     {reports_a_lost_share, "the stored share that it reports as lost was no longer valid"},
