@@ -565,6 +565,27 @@ TEST(a_connection_that_ends_while_the_server_loads_spares_no_wait)
     servers_end();
 }
 
+TEST(a_loading_reply_that_is_read_late_causes_no_wait)
+{
+    scene_on(&single);
+    crash(&single);
+    several_answer(0, ASK, SAYS_LATER)->times = 0;
+    (void)ask_for(RIVAL, PLAIN);
+    run(SECOND);
+
+    const int asks = seen_count(ASK);
+    struct call *call = ask_for(RIVAL, PATIENT);
+    dlock_process(the_crowd.factories[RIVAL]);
+    the_crowd.stopped[RIVAL] = true;
+    run(20 * SECOND);
+    assert_int_equal(seen_count(ASK), asks + 1);
+
+    the_world.fault_count = 0;
+    the_crowd.stopped[RIVAL] = false;
+    assert_succeeds(2 * PAUSE, call);
+    servers_end();
+}
+
 TEST(a_young_server_that_is_busy_once_causes_no_wait)
 {
     single_build();
