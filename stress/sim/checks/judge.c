@@ -186,7 +186,8 @@ static void judge_leftovers(struct client *client)
  * because it loses a little on the way, too. A renewed lock allows for a tenth, so it has to ask
  * ten times as soon. Who has waited for long has to ask in any case, and so has a client with
  * replicas, with a label, or with several servers, and one that has followed a name to another
- * address, or has waited for a sentinel, since it was refused. */
+ * address, or has waited for a sentinel, since it was refused. If the refusal found no inbox, the
+ * message may come from another server, with another clock. */
 static bool can_be_dated(const struct hand *hand)
 {
     const struct world *world = hand->client->world;
@@ -194,7 +195,7 @@ static bool can_be_dated(const struct hand *hand)
     int64_t doubt_us = span_us / (hand->options.auto_renew ? 10 : 100) + slew_us(world, span_us);
     bool brief = world->now - hand->began_at > slewed_least(world, STOOD_MS * MS * 49 / 50) &&
                  hand->options.expiry_ms > 2 * BRIEF_MS;
-    return !brief && world->factory_count == world->server_count &&
+    return !brief && !hand->was_unheard && world->factory_count == world->server_count &&
            !awaits_replicas(hand->client) && hand->options.label == NULL &&
            most(hand->client->knowledge.moved_at, hand->client->awaits_until) < hand->refused_at &&
            doubt_us < hand->options.expiry_ms * MS * 3 / 10;
@@ -291,12 +292,14 @@ static int64_t granted_at(const struct hand *hand, const struct place *place)
     return holder != NULL ? holder->granted_at : -1;
 }
 
-/* A sharer joins with the fence that the lock has. A failover can bring an old one back. */
+/* A sharer joins with the fence that the lock has. A failover can bring an old one back. So can a
+ * put-back, if a crash has erased the later grants. Only an exclusive acquire is promised more. */
 static bool is_behind(const struct hand *hand, uint64_t last)
 {
     uint64_t fence = dlock_fence(hand->lock);
-    bool haunted = hand->client->world->servers[hand->server].haunted;
-    return fence != 0 && (hand->limit == 1 ? fence <= last : fence < last && !haunted);
+    const struct server *server = &hand->client->world->servers[hand->server];
+    bool may_be_back = server->haunted || fence == server->places[hand->key].put_back;
+    return fence != 0 && (hand->limit == 1 ? fence <= last : fence < last && !may_be_back);
 }
 
 /* Whoever is given the lock later has a larger fence, whatever took over in between. */
