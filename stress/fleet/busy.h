@@ -1,4 +1,4 @@
-/* The calls of a busy client, which are those of the README's first sample. They begin at random
+/* The calls of a busy client, which waits for its lock and renews it. They begin at random
  * times, as the requests of a service do, even while earlier ones wait. If a client made one call
  * at a time, a slow server would get less work, and the fleet would recover too easily. */
 #ifndef BUSY_H
