@@ -190,6 +190,8 @@ static inline int server_reply(struct world *world, const struct socket *socket,
         return server_map(how, much, line, size);
     case DLOCKI_COMMAND_ROLE:
         return snprintf(line, size, "$11\r\nrole:%s\r\n", how < 7 ? "master" : "slave ");
+    case DLOCKI_COMMAND_WAIT:
+        return snprintf(line, size, ":%u\r\n", how < 6 ? 1 : much);
     case DLOCKI_COMMAND_PING:
         return snprintf(line, size, socket->inbox ? "*2\r\n$4\r\npong\r\n$0\r\n\r\n" : "+PONG\r\n");
     case DLOCKI_COMMAND_SUBSCRIBE:
