@@ -1,6 +1,6 @@
 # The targets dlock::dlock, dlock::tls and dlock::libdlock, for add_subdirectory and FetchContent,
 # and an install for find_package. The tests are the Makefile's.
-cmake_minimum_required(VERSION 3.13)
+cmake_minimum_required(VERSION 4.4)
 
 file(STRINGS dlock.h first_line LIMIT_COUNT 1)
 string(REGEX MATCH "[0-9]+\\.[0-9]+\\.[0-9]+" version "${first_line}")

@@ -15,7 +15,9 @@
 
 namespace {
 
-enum { THREADS = 64, PIPELINE = 100, WARM_UP = 200 /* uses up the budget of long-lived fences */ };
+constexpr int THREADS = 64;
+constexpr int PIPELINE = 100;
+constexpr int WARM_UP = 200; /* uses up the budget of long-lived fences */
 
 const char USAGE[] =
     "usage: cost [--seconds N] [--tcp] [--check]\n"

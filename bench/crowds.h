@@ -10,7 +10,7 @@
 
 namespace {
 
-enum { FOR_LONG_MS = 600000 }; /* outlasts a benchmark */
+constexpr int FOR_LONG_MS = 600000; /* outlasts a benchmark */
 
 /* A factory whose handles wait for one lock. They make no progress after start() returns. */
 class crowd {
@@ -57,7 +57,7 @@ private:
     dlock_factory *factory_;
 };
 
-enum { SHARINGS = 3 }; /* a reader, the last seat, a gap among the seats */
+constexpr int SHARINGS = 3; /* a reader, the last seat, a gap among the seats */
 
 /* Holds one lock for each of SHARINGS, `count` - 1 times. */
 class sharers {

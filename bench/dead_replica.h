@@ -16,7 +16,8 @@
 
 namespace bench {
 
-enum { CLIENTS = 500, PERIOD_MS = 1000 };
+constexpr int CLIENTS = 500;
+constexpr int PERIOD_MS = 1000;
 
 class many_clients {
 public:

@@ -22,7 +22,8 @@ const char USAGE[] = "usage: defaults [--seconds N] [--tcp] [--check]\n"
                      "  --check      exit status 1 if a target is missed\n"
                      "  --help       this text\n";
 
-enum { MANY_PAIRS = 5000, ROUNDS_LEAST = 5 };
+constexpr int MANY_PAIRS = 5000;
+constexpr int ROUNDS_LEAST = 5;
 
 struct row {
     const char *title;

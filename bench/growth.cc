@@ -18,10 +18,8 @@
 
 namespace {
 
-enum {
-    EXPIRY_MS = 15000,   /* renewed three times as often */
-    HANG_SECONDS = 60
-};
+constexpr int EXPIRY_MS = 15000; /* renewed three times as often */
+constexpr int HANG_SECONDS = 60;
 
 const double MOST_RATIO = 1.5;
 

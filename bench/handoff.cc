@@ -35,14 +35,12 @@
 
 namespace {
 
-enum {
-    PROCESSES_MOST = 256,
-    GAPS_MOST = 1 << 16,   /* of one batch                                               */
-    ROUNDS_LEAST = 3,
-    ROUNDS_ENOUGH = 8,     /* before fairness is judged                                  */
-    SERVED_LEAST = 40,     /* the same, by each process in one batch                     */
-    HANG_SECONDS = 60      /* longer than any lease: whoever is not back by then, never  */
-};
+constexpr int PROCESSES_MOST = 256;
+constexpr int GAPS_MOST = 1 << 16; /* of one batch */
+constexpr int ROUNDS_LEAST = 3;
+constexpr int ROUNDS_ENOUGH = 8; /* before fairness is judged */
+constexpr int SERVED_LEAST = 40; /* the same, by each process in one batch */
+constexpr int HANG_SECONDS = 60; /* longer than any lease: whoever is not back by then, never */
 
 enum { FLOOR, LEAST, NEEDED, OURS, KINDS };
 

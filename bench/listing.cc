@@ -7,7 +7,8 @@
 
 namespace {
 
-enum { TRIPS_TARGET = 20, ROUNDS = 3 };
+constexpr int TRIPS_TARGET = 20;
+constexpr int ROUNDS = 3;
 
 const char USAGE[] =
     "usage: listing [--seconds N] [--check]\n"

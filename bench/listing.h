@@ -90,7 +90,8 @@ private:
 
 inline bool count_listing(double *lock_trips, double *seat_trips, double *key_commands)
 {
-    enum { LOCKS = 400, OTHER_KEYS = 10000 };
+    constexpr int LOCKS = 400;
+    constexpr int OTHER_KEYS = 10000;
     listed_server server;
     if (failure.empty()) {
         *seat_trips = server.trips(LOCKS, true);

@@ -23,7 +23,10 @@
 
 namespace {
 
-enum { THREADS = 64, LOCKS = 10000, EXPIRY_MS = 30000, ROUNDS_LEAST = 5 };
+constexpr int THREADS = 64;
+constexpr int LOCKS = 10000;
+constexpr int EXPIRY_MS = 30000;
+constexpr int ROUNDS_LEAST = 5;
 
 const double BATCH_SECONDS = 0.1;
 const double MOST_SHARE = 0.05;

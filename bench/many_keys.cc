@@ -16,7 +16,9 @@ extern "C" {
 
 namespace {
 
-enum { KEYS = 100, DELAY_MS = 50, TARGET = 4 };
+constexpr int KEYS = 100;
+constexpr int DELAY_MS = 50;
+constexpr int TARGET = 4;
 
 const char USAGE[] =
     "usage: many_keys [--seconds N] [--check]\n"

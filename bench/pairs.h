@@ -11,7 +11,7 @@
 
 namespace {
 
-enum { ANSWER_MS = 10000 }; /* longer than any pause that other programs force upon a server */
+constexpr int ANSWER_MS = 10000; /* longer than any pause that other programs force upon a server */
 
 /* Passes on the result of a call on this lock. */
 inline bool succeeded(bool result, const dlock_lock *lock)

@@ -15,7 +15,9 @@
 
 namespace bench {
 
-enum { ASKERS = 8, ASKER_ROUNDS = 40, QUESTIONS = 20000 };
+constexpr int ASKERS = 8;
+constexpr int ASKER_ROUNDS = 40;
+constexpr int QUESTIONS = 20000;
 
 struct asker {
     dlock_lock lock = DLOCK_INIT;

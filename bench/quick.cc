@@ -35,20 +35,18 @@
 
 namespace {
 
-enum {
-    WARM_UP = 450,     /* pairs: connections, scripts, randomness, the budget of fences   */
-    COUNTED = 1000,    /* pairs, for the client's instructions and allocations            */
-    SERVED = 1000,     /* pairs, for the server's instructions: many cycles of Lua's GC   */
-    BATCH = 5,         /* pairs, for the server's time                                    */
-    TIMED_SECONDS = 5,
-    ATTEMPTS = 5,
-    CONTENDERS = 4,
-    WAITING = 5000,    /* handles beside the one that is counted                          */
-    CANCELS = 50,
-    HINTS = 8,
-    QUEUED = 2000,     /* waiters for another key, beside the one that gets hints         */
-    SHARERS = 64
-};
+constexpr int WARM_UP = 450; /* pairs: connections, scripts, randomness, the budget of fences */
+constexpr int COUNTED = 1000; /* pairs, for the client's instructions and allocations */
+constexpr int SERVED = 1000; /* pairs, for the server's instructions: many cycles of Lua's GC */
+constexpr int BATCH = 5; /* pairs, for the server's time */
+constexpr int TIMED_SECONDS = 5;
+constexpr int ATTEMPTS = 5;
+constexpr int CONTENDERS = 4;
+constexpr int WAITING = 5000; /* handles beside the one that is counted */
+constexpr int CANCELS = 50;
+constexpr int HINTS = 8;
+constexpr int QUEUED = 2000; /* waiters for another key, beside the one that gets hints */
+constexpr int SHARERS = 64;
 
 const char USAGE[] =
     "usage: quick LIMITS\n"

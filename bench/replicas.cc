@@ -15,7 +15,9 @@ using bench::layout;
 using bench::replicated;
 using bench::server_costs;
 
-enum { ROUNDS = 8, DEAD_ROUNDS = 2, ADDED_PERCENT_MOST = 10 };
+constexpr int ROUNDS = 8;
+constexpr int DEAD_ROUNDS = 2;
+constexpr int ADDED_PERCENT_MOST = 10;
 
 const char USAGE[] =
     "usage: replicas [--seconds N] [--only LOAD] [--redisson] [--check]\n"

@@ -9,13 +9,11 @@
 
 namespace {
 
-enum {
-    LOCKS = 3000,
-    TARGET_MS = 1000,
-    HOLD_MS = 300,   /* before the crash, so that the factory has opened both connections */
-    LOOK_MS = 5,
-    GIVE_UP_MS = 10000
-};
+constexpr int LOCKS = 3000;
+constexpr int TARGET_MS = 1000;
+constexpr int HOLD_MS = 300; /* before the crash, so that the factory has opened both connections */
+constexpr int LOOK_MS = 5;
+constexpr int GIVE_UP_MS = 10000;
 
 const int OUTAGES_MS[] = {0, 300, 2000};
 

@@ -17,15 +17,13 @@
 
 namespace {
 
-enum {
-    QUORUM = 5,
-    MAJORITY = 3,
-    MANY_MASTERS = 100,
-    BATCH = 20,         /* pairs */
-    TURNS = 10,         /* of each client, in one batch of hand-offs */
-    HOLD_MS = 2,        /* long enough for the other client to queue */
-    TIMEOUT_MS = 1000   /* of a command */
-};
+constexpr int QUORUM = 5;
+constexpr int MAJORITY = 3;
+constexpr int MANY_MASTERS = 100;
+constexpr int BATCH = 20; /* pairs */
+constexpr int TURNS = 10; /* of each client, in one batch of hand-offs */
+constexpr int HOLD_MS = 2; /* long enough for the other client to queue */
+constexpr int TIMEOUT_MS = 1000; /* of a command */
 
 const char USAGE[] =
     "usage: several [--seconds N] [--check]\n"
@@ -314,7 +312,8 @@ void measure_handoff(double seconds)
 
 /* ------------------------------------------------------------------------------ distant servers */
 
-enum { SITES = 3, SETTLE_MS = 300 };   /* by then the farthest server has replied to everything */
+constexpr int SITES = 3;
+constexpr int SETTLE_MS = 300; /* by then the farthest server has replied to everything */
 
 /* Three servers, with round trips of 2, 20 and 120 ms. */
 struct sites {

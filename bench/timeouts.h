@@ -13,13 +13,11 @@
 
 namespace bench {
 
-enum {
-    LONG_QUEUE = 16,   /* waiters without a limit, ahead of those that are counted */
-    TIMEOUTS = 50,
-    TIMEOUT_MS = 100,
-    DEAD_WAITERS = 200,
-    SHORT_LEASE_MS = 2300   /* a waiter that leaves must warn the next one of it */
-};
+constexpr int LONG_QUEUE = 16; /* waiters without a limit, ahead of those that are counted */
+constexpr int TIMEOUTS = 50;
+constexpr int TIMEOUT_MS = 100;
+constexpr int DEAD_WAITERS = 200;
+constexpr int SHORT_LEASE_MS = 2300; /* a waiter that leaves must warn the next one of it */
 
 /* The number after `label` in a section of INFO. */
 inline double count_in(redisContext *context, const char *section, const std::string &label)

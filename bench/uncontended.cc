@@ -36,7 +36,8 @@
 
 namespace {
 
-enum { ROUNDS_LEAST = 5, WARM_UP = 300 };
+constexpr int ROUNDS_LEAST = 5;
+constexpr int WARM_UP = 300;
 
 const double BATCH_SECONDS = 0.02;
 

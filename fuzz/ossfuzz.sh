@@ -22,8 +22,8 @@ static() {
 }
 
 compile() {
-    local name=${1##*/} compiler="$CC $CFLAGS -std=gnu11"
-    [[ $1 = *.c ]] || compiler="$CXX -std=gnu++17 $CXXFLAGS"
+    local name=${1##*/} compiler="$CC $CFLAGS -std=gnu2x"
+    [[ $1 = *.c ]] || compiler="$CXX -std=gnu++2b $CXXFLAGS"
     # shellcheck disable=SC2086 # flags are words
     $compiler -I. $lua_flags -c "$1" -o "$work/${name%.*}.o"
 }

@@ -93,7 +93,7 @@ build() {
         sh "$copy/tools/header.sh" || return
     shift
     # shellcheck disable=SC2086 # flags are words
-    ${CC:-cc} -std=gnu11 -w "-I$copy" -I. $HIREDIS_CFLAGS $CFLAGS -o "$copy/mutex" \
+    ${CC:-cc} -std=gnu2x -w "-I$copy" -I. $HIREDIS_CFLAGS $CFLAGS -o "$copy/mutex" \
         stress/shared/servers/link.c "$@" ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} \
         -lpthread
 }

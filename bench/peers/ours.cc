@@ -12,7 +12,7 @@
 
 namespace {
 
-enum { THREADS = 64 };
+constexpr int THREADS = 64;
 
 class ours {
 public:

@@ -23,7 +23,7 @@ extern "C" {
 
 namespace peers {
 
-enum { DELAY_FOR_1_MS_US = 850 };   /* loopback and the proxy's own work add the rest */
+constexpr int DELAY_FOR_1_MS_US = 850; /* loopback and the proxy's own work add the rest */
 
 /* The round trips of PINGs, in ms. The pauses keep the PINGs from loading the server. */
 inline std::vector<double> ping_until(redisContext *probe, int64_t at)

@@ -6,7 +6,7 @@
 
 namespace peers {
 
-enum { SUMMARY_PROCESSES = 8 };
+constexpr int SUMMARY_PROCESSES = 8;
 
 /* dlock is to acquire at least this many times as often as the other lock that has a queue. */
 constexpr double LEAD_OVER_FAIR_LOCK = 2;

@@ -10,10 +10,8 @@
 
 namespace peers {
 
-enum {
-    PROCESSES_MOST = 32,
-    HANG_SECONDS = 60   /* a worker that has not replied by then never will */
-};
+constexpr int PROCESSES_MOST = 32;
+constexpr int HANG_SECONDS = 60; /* a worker that has not replied by then never will */
 
 struct turn {
     int64_t asked;

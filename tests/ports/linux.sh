@@ -78,7 +78,7 @@ library() {
 }
 
 build() {
-    $compiler -std=gnu11 -O0 -Wall -Wextra -Werror -Wno-psabi -I. -isystem $sources \
+    $compiler -std=gnu2x -O0 -Wall -Wextra -Werror -Wno-psabi -I. -isystem $sources \
         -DDLOCKI_WARNINGS -isystem $sources/cmocka/include -isystem $sources/lua5.1/src "$@" ||
         fail "the build for $system failed"
 }

@@ -6,7 +6,7 @@ PROGRAMS_TEST := build/programs/$(if $(HEADER),other/)$(SANITIZER)
 # clang 14 cannot compile an inline coroutine with -fsanitize=function.
 PROGRAMS_asan = $(asan_FLAGS) -g1 -fno-sanitize=function
 PROGRAMS_tsan = $(tsan_FLAGS) -g1
-PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; $(CLANGXX) -std=c++20 $(1) $(OUR_FLAGS) \
+PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; $(CLANGXX) -std=c++2b $(1) $(OUR_FLAGS) \
     $(PROGRAMS_$(@F)) $(HIREDIS_CFLAGS) -o $@ $(filter %.cc %.o,$^) $(HIREDIS_LIBS) -lpthread \
     $($(@F)_LINKER) -Wl,--wrap=_ZN11__sanitizer23IsAccessibleMemoryRangeEmm -Wl,--wrap=getaddrinfo
 

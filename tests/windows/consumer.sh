@@ -16,7 +16,7 @@ cd "$2"
 
 if [ "$1" = cmake ]; then
     cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.13)
+cmake_minimum_required(VERSION 4.4)
 project(program C)
 add_subdirectory(subprojects/dlock)
 add_executable(program program.c)

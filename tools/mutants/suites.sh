@@ -108,7 +108,7 @@ read_checks() (
 
 compile() {
     # shellcheck disable=SC2086 # flags are words
-    $cc -std=gnu11 -w -O0 -I. $hiredis_cflags $lua_cflags "$@"
+    $cc -std=gnu2x -w -O0 -I. $hiredis_cflags $lua_cflags "$@"
 }
 
 # link PROGRAM SOURCE...
@@ -198,7 +198,7 @@ build() (
         ;;
     *.cc)
         # shellcheck disable=SC2086 # flags are words
-        ${CXX:-g++} -std=gnu++17 -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" \
+        ${CXX:-g++} -std=gnu++2b -w -O0 -I. $hiredis_cflags -o "out/$2" "$file" \
             "$work/number.c.o" $hiredis_libs -lpthread
         ;;
     tests/harness/model/model.c)

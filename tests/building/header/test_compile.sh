@@ -8,7 +8,7 @@
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/building/header/compile.sh
 mkdir "$work/gcc" "$work/clang"
-c_in_lint='c11 c17' cxx_in_lint='c++17 c++20'
+c_in_lint='c11 c17 c2x' cxx_in_lint='c++17 c++20'
 [ -z "$QUICK" ] || c_in_lint='' cxx_in_lint=''
 
 files() {

@@ -63,7 +63,7 @@ ln -s "$checkout" project/subprojects/dlock
 cp "$program" project/program.c
 
 cat >project/CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.14)
+cmake_minimum_required(VERSION 4.4)
 project(program C)
 set(DISABLE_TESTS ON CACHE BOOL "")
 add_subdirectory(subprojects/hiredis-1)

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds the program FOLDER/worker, and lists the libraries of pom.xml in FOLDER/classpath. It needs
-# Java 17 or later, Maven and redis-server. Build again if you move the folder or change the JDK.
+# Java 25, Maven 3.10 and redis-server. Build again if you move the folder or change the JDK.
 set -e
 
 mkdir -p "${1:?usage: build.sh FOLDER}"
