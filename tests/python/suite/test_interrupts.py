@@ -28,10 +28,17 @@ class Interrupt:
     def arm(self):
         sys.settrace(self._trace)
 
-    def _trace(self, frame, event, _):
+    def _trace(self, frame, event, argument):
         if not frame.f_code.co_filename.startswith(PACKAGE):
             return None
         frame.f_trace_opcodes = True
+
+        # A search drops this generator, which has no clean-up. Python traces the bytecodes that it
+        # adds to close it, but runs no signal's handler there.
+        is_closing = event == "exception" and argument[0] is GeneratorExit
+        if is_closing and frame.f_code.co_name == "generators":
+            frame.f_trace = None
+            return None
 
         # No function in Python can guard its own entry, so these two count from their first call.
         self._has_begun |= frame.f_code.co_name not in ("release", "__aexit__")
