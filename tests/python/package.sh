@@ -2,13 +2,21 @@
 # For the tests of the Python package, which read it with "." after tests/harness/shell/checks.sh.
 # shellcheck disable=SC2154 # that file sets the variables
 
-python=/usr/bin/python3 # Debian's modules are installed for this interpreter
-export PYTHONDONTWRITEBYTECODE=1 PIP_ROOT_USER_ACTION=ignore PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
+venv=$PWD/build/venv
+python=$venv/bin/python
+export PYTHONDONTWRITEBYTECODE=1 PYTEST_DISABLE_PLUGIN_AUTOLOAD=1
 export PYTHONPATH="$work/installed"
 
 offline='--no-index --no-cache-dir --no-build-isolation'
 # shellcheck disable=SC2086 # words
-pip() { run 400 $python -m pip "$@" --quiet $offline; }
+pip() { run 400 "$python" -m pip "$@" --quiet $offline; }
+
+# After check_out. Otherwise make would download the libraries again in the checkout.
+borrow_venv() {
+    mkdir -p "$checkout/build"
+    ln -s "$venv" "$checkout/build/venv"
+    borrowed="$borrowed --old-file=build/venv/installed"
+}
 
 # run_pytest COMMAND...: counts each of its tests.
 run_pytest() {

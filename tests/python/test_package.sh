@@ -18,9 +18,12 @@ imports() { # FOLDER
 # --- the commands of the page
 
 check_out
+borrow_venv
 borrow build/release/any "$any" '--lease-ms 400 --attempts 8 --scenario calm,stop-holder,cut-reply'
-# Debian's pip and setuptools stay visible in this environment, so nothing is downloaded.
-"$python" -m venv --without-pip --system-site-packages "$work/venv"
+# The pip and setuptools of build/venv are visible in this environment, so nothing is downloaded.
+"$python" -m venv --without-pip "$work/venv"
+packages=$(echo "$work"/venv/lib/*/site-packages)
+echo "$venv"/lib/*/site-packages >"$packages/tools.pth"
 activate=". '$work/venv/bin/activate'"
 
 # Git for Windows checks out a link as a file of text.
@@ -35,13 +38,13 @@ cp -R "$checkout/build/python-source/build" "$checkout/python"
 typed "$activate; apt() { echo \"\$*\" >'$work/apt'; }
     pip() { python3 -m pip \"\$@\" $offline; }
     $(block docs/python.md 'sudo apt install')"
-check 'pip installs from a checkout' imports "$work"/venv/lib/*/site-packages
+check 'pip installs from a checkout' imports "$packages"
 
 typed 'make -n deps DEPS_FOR=python'
-# build-essential brings the compiler and libc6-dev.
+# build-essential brings the compiler and libc6-dev. Only Debian's Python needs python3-dev.
 check 'the page installs the headers that the Makefile does' is \
     "$(sed 's/^install //; s/build-essential/libc6-dev/; s/ /\n/g' "$work/apt" | sort)" \
-    "$(grep -o '[^=]*-dev\>' "$out" | sort -u)"
+    "$({ grep -o '[^=]*-dev\>' "$out" && echo python3-dev; } | sort -u)"
 
 # --- other ways to install
 
@@ -69,7 +72,7 @@ rm -rf "$work/repository"
 archive=$work/dlock-$version.tar.gz
 pip wheel --wheel-dir "$work" "$archive"
 check 'pip builds a wheel from the source archive alone' is "$status" 0
-run 100 twine check --strict "$archive" "$work"/dlock-*.whl
+run 100 "$python" -m twine check --strict "$archive" "$work"/dlock-*.whl
 check 'twine finds no fault in the archive or the wheel' is "$status" 0
 pip install --target "$PYTHONPATH" "$work/dlock-$version"-cp39-abi3-*.whl
 check 'pip installs the wheel' imports "$PYTHONPATH"
@@ -93,7 +96,8 @@ check 'without hiredis, the first line of the build names the package' is \
 
 # --- using
 
-run 200 env -C "$work" mypy --strict --cache-dir=/dev/null "$PWD/tests/python/typed.py"
+run 200 env -C "$work" "$python" -m mypy --strict --cache-dir=/dev/null \
+    "$PWD/tests/python/typed.py"
 check 'mypy checks a program against the installed package' is "$status" 0
 
 run_pytest "$python" -m pytest

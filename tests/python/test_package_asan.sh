@@ -17,7 +17,7 @@ check 'pip builds it with the sanitizers' is "$status" 0
 suite=tests/python/suite
 run_pytest sh tools/make/fixed_addresses.sh \
     env LD_PRELOAD="$(gcc -print-file-name=libasan.so)" ASAN_OPTIONS=detect_leaks=0:handle_segv=0 \
-    PYTHONMALLOC=malloc $python -m pytest --capture=sys --ignore $suite/test_green.py \
+    PYTHONMALLOC=malloc "$python" -m pytest --capture=sys --ignore $suite/test_green.py \
     --ignore $suite/test_recipes.py --ignore $suite/test_cost.py \
     --ignore $suite/test_transfers.py -k 'not is_logged_once'
 

@@ -145,8 +145,8 @@ meson="meson setup -Dlibrary=true -Dprefix='$work/root' by_meson \$checkout"
 contains Meson "$meson; meson install -C by_meson"
 shares Meson "$meson --reconfigure -Dshared_hiredis=true; meson install -C by_meson"
 
-pip='/usr/bin/python3 -m pip install --verbose --no-index --no-cache-dir --no-build-isolation \
-    --target root $checkout/python'
+pip='$top/build/venv/bin/python -m pip install --verbose --no-index --no-cache-dir \
+    --no-build-isolation --target root $checkout/python'
 contains pip "$pip"
 shares 'pip, after the other kind' "DLOCK_SHARED_HIREDIS=1 $pip"
 

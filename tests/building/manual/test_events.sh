@@ -10,8 +10,7 @@ cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
 [ $# -ge 3 ] || { sed -n 's/^#     /usage: /p' "$0" && exit 2; }
 
-# Debian's modules are installed for this interpreter.
-run 500 /usr/bin/python3 -B tests/building/manual/events/run.py "$work" "$@"
+run 500 "$PWD/build/venv/bin/python" -B tests/building/manual/events/run.py "$work" "$@"
 check 'the table runs to its end' is "$status" 0
 
 while read -r result folder name; do
