@@ -217,6 +217,7 @@ static void partition(const struct scene *scene)
     stage_require_grant(1 << HOST_B, 0);
     stage_wait(4000);
     stage_time_out_master();
+    stage_inform_lone_sentinel();
     stage_mend();
     stage_wait(5000);
 }

@@ -4,9 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define HELLO_CHANNEL "__sentinel__:hello"
+
 enum {
     MASTERS = 3,   /* of a cluster. Its next node is the replica of the first. */
     NEAR_SENTINEL = FLEET_SERVERS,
+    FAR_REPLICA = FLEET_SERVERS - 1,
     PATIENT_MS = 60000,
     HURRIED_MS = 2000,
     REJOIN_MS = 5000,   /* with a shorter timeout, Redis would pause less after a partition */
@@ -126,6 +129,36 @@ bool group_master_has_timed_out(struct group *group)
            (ask(link_to(group, 0), info, "CONFIG SET cluster-node-timeout %d", REJOIN_MS) &&
             ask(link_to(group, 0), info, "CLUSTER INFO") &&
             strstr(info, "cluster_state:fail") != NULL);
+}
+
+/* Carries the next hello of a far sentinel across the partition. They publish one on each server
+ * every 2 s, and a sentinel also accepts it directly. */
+static void relay_hello(const struct group *group)
+{
+    redisContext *link = link_to(group, FAR_REPLICA);
+    if (link == NULL) {
+        return;
+    }
+
+    redisReply *message = NULL;
+    freeReplyObject(redisCommand(link, "SUBSCRIBE " HELLO_CHANNEL));
+    if (redisGetReply(link, (void **)&message) == REDIS_OK && message->elements == 3) {
+        char reply[REPLY_MAX];
+        ask(link_to(group, NEAR_SENTINEL), reply, "PUBLISH " HELLO_CHANNEL " %s",
+            message->element[2]->str);
+    }
+    freeReplyObject(message);
+    redisFree(link);
+}
+
+bool group_lone_sentinel_has_learned(struct group *group)
+{
+    if (group->layout != ONE_SENTINEL) {
+        return true;
+    }
+
+    relay_hello(group);
+    return fleet_master(&group->fleet) > 0;   /* all sentinels name the same former replica */
 }
 
 /* WAIT covers only the writes of its own connection, and those before them. */

@@ -51,6 +51,10 @@ bool group_calm(struct group *group);
 /* Shortens the timeout of the old master too. Has it noticed the partition? */
 bool group_master_has_timed_out(struct group *group);
 
+/* If HOST_A's URL lists only the master's sentinel, tells that sentinel of the failover. Does it
+ * name the new master? */
+bool group_lone_sentinel_has_learned(struct group *group);
+
 /* Have all replicas of the master confirmed a new write? */
 bool group_is_replicated(struct group *group);
 

@@ -346,6 +346,11 @@ void stage_time_out_master(void)
     require(group_master_has_timed_out, "the old master does not notice the partition");
 }
 
+void stage_inform_lone_sentinel(void)
+{
+    require(group_lone_sentinel_has_learned, "the near sentinel does not learn of the failover");
+}
+
 /* ------------------------------------------------------------------------------- the outcome */
 
 /* The longest from a note of this kind to the next of that, less what the call was told to wait.

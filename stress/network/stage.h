@@ -109,6 +109,12 @@ void stage_fail_over(void);
 /* Where all nodes have one timeout, it has passed for the old master too after a failover. */
 void stage_time_out_master(void);
 
+/* Call this before the network heals. The master's sentinel can otherwise hear its peers before it
+ * learns of the failover, and a client that asks no other sentinel then gets a lock from the old
+ * master. That is a window of docs/set-ups.md, and this step ends it. If the URL lists all
+ * sentinels, there is no such window, and the step does nothing. */
+void stage_inform_lone_sentinel(void);
+
 /* The number of acquisitions by the processes on these hosts; bit h stands for host h. */
 uint64_t stage_acquired(int hosts);
 
