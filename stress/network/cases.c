@@ -187,9 +187,12 @@ static bool is_control(const struct scene *scene)
     return (scene->how & CONTROL) != 0;
 }
 
+/* A new replica can confirm nothing for a second, although it is connected. A client that meets it
+ * then goes on without it for a while, and its promotion is a window of docs/set-ups.md. */
 static void open_group(const struct scene *scene)
 {
     stage_open_group((enum layout)(scene->how & ~(CONTROL | LATE)), is_control(scene));
+    stage_await_replicas();
 }
 
 /* Host A stays with the master. It has a holder that renews, and a waiter that connects only after
@@ -227,8 +230,6 @@ static void partition(const struct scene *scene)
 static void lose_grant(const struct scene *scene)
 {
     open_group(scene);
-    stage_await_replicas();
-
     stage_separate(SERVER_HOST, FAR_HOST);
     stage_enter((struct role){.host = HOST_A, .stay_ms = FOR_GOOD});
     if (is_control(scene)) {
