@@ -179,8 +179,19 @@ static void name_twice(const struct scene *scene)
 enum { CONTROL = 0x100, LATE = 0x200 };
 
 /* The far side fails over long before the timeout that dlock has seen, which is a window of
- * docs/set-ups.md. So a case's lease outlasts that window, or its failover is LATE by this time. */
-enum { CLUSTER_WINDOW_MS = 14000 };
+ * docs/set-ups.md. Under Sentinel, the lease outlasts that window. A cluster's window has no fixed
+ * length, because its master pings a random node each second. It ends 6.5 s after that master has
+ * pinged the other masters. The rival starts only then, and so does a LATE failover. */
+static void outlast_cluster_window(void)
+{
+    stage_await_pings();
+    stage_wait(7000);
+}
+
+static enum layout layout_of(const struct scene *scene)
+{
+    return (enum layout)(scene->how & ~(CONTROL | LATE));
+}
 
 static bool is_control(const struct scene *scene)
 {
@@ -191,8 +202,21 @@ static bool is_control(const struct scene *scene)
  * then goes on without it for a while, and its promotion is a window of docs/set-ups.md. */
 static void open_group(const struct scene *scene)
 {
-    stage_open_group((enum layout)(scene->how & ~(CONTROL | LATE)), is_control(scene));
+    stage_open_group(layout_of(scene), is_control(scene));
     stage_await_replicas();
+}
+
+static void fail_over(const struct scene *scene)
+{
+    bool is_late = (scene->how & LATE) != 0;
+    if (is_late) {
+        outlast_cluster_window();
+    }
+
+    stage_fail_over();
+    if (layout_of(scene) == CLUSTER && !is_late) {
+        outlast_cluster_window();
+    }
 }
 
 /* Host A stays with the master. It has a holder that renews, and a waiter that connects only after
@@ -211,11 +235,8 @@ static void partition(const struct scene *scene)
     stage_separate(HOST_A, FAR_HOST);
     stage_wait(1000);
     stage_enter(near);
-    if ((scene->how & LATE) != 0) {
-        stage_wait(CLUSTER_WINDOW_MS);
-    }
 
-    stage_fail_over();
+    fail_over(scene);
     stage_enter(rival);
     stage_require_grant(1 << HOST_B, 0);
     stage_wait(4000);

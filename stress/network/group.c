@@ -121,6 +121,23 @@ bool group_calm(struct group *group)
     return set_far_timeout(group, PATIENT_MS);
 }
 
+/* In CLUSTER NODES, "master -" is followed by the time of the ping that awaits a pong, or by 0.
+ * The node's own line has "myself,master". */
+bool group_master_awaits_pongs(struct group *group)
+{
+    redisContext *link = link_to(group, 0);
+    if (link == NULL) {
+        return false;
+    }
+
+    redisReply *nodes = redisCommand(link, "CLUSTER NODES");
+    bool is_text = nodes != NULL && nodes->type == REDIS_REPLY_STRING;
+    bool has_pinged_all = is_text && strstr(nodes->str, " master - 0 ") == NULL;
+    freeReplyObject(nodes);
+    redisFree(link);
+    return has_pinged_all;
+}
+
 /* Only a cluster's master has a timeout of its own. */
 bool group_master_has_timed_out(struct group *group)
 {

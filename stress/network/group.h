@@ -48,6 +48,9 @@ void group_crash_master(struct group *group);
 bool group_hurry(struct group *group);
 bool group_calm(struct group *group);
 
+/* Does each other master of the cluster owe the old master a pong? */
+bool group_master_awaits_pongs(struct group *group);
+
 /* Shortens the timeout of the old master too. Has it noticed the partition? */
 bool group_master_has_timed_out(struct group *group);
 

@@ -341,6 +341,11 @@ void stage_fail_over(void)
     require(group_calm, "the far servers accept no longer timeout");
 }
 
+void stage_await_pings(void)
+{
+    require(group_master_awaits_pongs, "the old master does not ping the other masters");
+}
+
 void stage_time_out_master(void)
 {
     require(group_master_has_timed_out, "the old master does not notice the partition");

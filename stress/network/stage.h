@@ -106,6 +106,9 @@ void stage_crash_master(void);
 /* Lets the far host replace the master, and waits until it has. */
 void stage_fail_over(void);
 
+/* Waits until a cluster's old master has sent each other master a ping that has no reply. */
+void stage_await_pings(void);
+
 /* Where all nodes have one timeout, it has passed for the old master too after a failover. */
 void stage_time_out_master(void);
 
