@@ -2,12 +2,13 @@
  *
  * The waiters that have a ticket and no ask under way form a search tree, by key and then in the
  * order of the server's queue. It is a treap (Seidel, Aragon: "Randomized search trees", 1996): the
- * random owners keep it balanced. */
+ * random owners keep it balanced. A waiter whose ask a restart has deferred is not in the tree. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
 #include "protocol/commands.h"
 #include "machine/phases.h"
+#include "machine/rules.h"
 #include "factory/factory.h"
 #include "factory/lists.h"
 
@@ -111,6 +112,13 @@ static void dlocki_waiter_insert(dlocki_record *lock)
     *after = NULL;
 }
 
+/* Such a waiter asks when the grace period ends: see net/restart.h. It must not use up a hint,
+ * because the restart may have erased its ticket. If it then leaves, no script sends another. */
+static bool dlocki_was_deferred(const dlocki_record *lock)
+{
+    return dlocki_origin_of(lock).cause == DLOCKI_CAUSE_RESTARTED;
+}
+
 /* Call whenever a handle enters a phase. Its home, its score and its owner may have changed. */
 static void dlocki_waiter_sort(dlocki_record *lock, int phase)
 {
@@ -119,7 +127,7 @@ static void dlocki_waiter_sort(dlocki_record *lock, int phase)
     }
 
     bool has_no_ask = phase == DLOCKI_PHASE_REST || phase == DLOCKI_PHASE_STEP_OUT;
-    if (has_no_ask && dlocki_is_in_line(lock)) {
+    if (has_no_ask && dlocki_is_in_line(lock) && !dlocki_was_deferred(lock)) {
         dlocki_waiter_insert(lock);
     }
 }

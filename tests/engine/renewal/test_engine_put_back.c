@@ -499,6 +499,45 @@ TEST(a_writer_does_not_queue_until_all_readers_can_be_back)
     servers_end();
 }
 
+/* The waiter asks before the holder is back, and so gets the reply RESTARTED. */
+static struct call *deferred_waiter(void)
+{
+    struct call *waiter = ask_for(RIVAL, PATIENT);
+    run(5 * SECOND);
+    the_crowd.stopped[HOLDER] = true;
+    crash(&single);
+    (void)seen_next(ASK);
+    holder_continues();
+    return waiter;
+}
+
+/* The crash has erased the first waiter's ticket, so no script warns the second after a cancel. */
+TEST(a_hint_passes_a_waiter_that_waits_for_the_holders)
+{
+    struct call *holder = holder_on(&single, PLAIN);
+    struct call *first = deferred_waiter();
+
+    struct call *second = ask_for(RIVAL, PATIENT);
+    run(SETTLE);
+    assert_yes(dlock_release_after(&holder->lock, 1), &holder->lock);
+    run(SETTLE);
+    dlock_cancel(&first->lock);
+    assert_fails(SETTLE, first, DLOCK_CANCELLED);
+    assert_succeeds(GRACE, second);
+    servers_end();
+}
+
+TEST(a_waiter_gets_hints_again_once_it_is_back_in_line)
+{
+    struct call *holder = holder_on(&single, PLAIN);
+    struct call *waiter = deferred_waiter();
+    run(GRACE);
+
+    assert_yes(dlock_release_after(&holder->lock, 1), &holder->lock);
+    assert_succeeds(SETTLE, waiter);
+    servers_end();
+}
+
 TEST(a_shorter_wait_with_fail_open_gets_the_lock)
 {
     scene_on(&single);
