@@ -201,6 +201,15 @@ static bool can_be_dated(const struct hand *hand)
            doubt_us < hand->options.expiry_ms * MS * 3 / 10;
 }
 
+void judge_confirming(const struct hand *hand)
+{
+    struct world *world = hand->client->world;
+    if (all_is_well(hand) && can_be_dated(hand) && world->now - hand->began_at > QUICK_MS * MS) {
+        find(world, "client %d.%d was given lock%d, and has to ask whether that is so",
+             hand->client->number, hand->number, hand->key);
+    }
+}
+
 /* For a minute behind a failover a lock may be held that was given back. Whoever did so does not
  * wait for it. */
 static void judge_own(const struct hand *hand)
@@ -234,10 +243,8 @@ void judge_client(struct client *client)
     for (int i = 0; i < client->hand_count; i++) {
         struct hand *hand = &client->hands[i];
         enum state state = lock_state(hand->lock);
-        if (state == STATE_CONFIRM && all_is_well(hand) && can_be_dated(hand) &&
-            client->world->now - hand->began_at > QUICK_MS * MS) {
-            find(client->world, "client %d.%d was given lock%d, and has to ask whether that is so",
-                 client->number, hand->number, hand->key);
+        if (state == STATE_CONFIRM) {
+            judge_confirming(hand);
         }
         if (state != hand->state) {
             judge_step(hand, state);
@@ -294,19 +301,18 @@ static int64_t granted_at(const struct hand *hand, const struct place *place)
 
 /* A sharer joins with the fence that the lock has. A failover can bring an old one back. So can a
  * put-back, if a crash has erased the later grants. Only an exclusive acquire is promised more. */
-static bool is_behind(const struct hand *hand, uint64_t last)
+static bool is_behind(const struct hand *hand, uint64_t fence, uint64_t last)
 {
-    uint64_t fence = dlock_fence(hand->lock);
     const struct server *server = &hand->client->world->servers[hand->server];
     bool may_be_back = server->haunted || fence == server->places[hand->key].put_back;
     return fence != 0 && (hand->limit == 1 ? fence <= last : fence < last && !may_be_back);
 }
 
 /* Whoever is given the lock later has a larger fence, whatever took over in between. */
-static void judge_growth(struct world *world, const struct hand *hand, struct place *place)
+void judge_growth(struct world *world, const struct hand *hand, uint64_t fence)
 {
-    uint64_t fence = dlock_fence(hand->lock);
-    if (is_behind(hand, place->told) && granted_at(hand, place) > place->told_at &&
+    struct place *place = &world->servers[hand->server].places[hand->key];
+    if (is_behind(hand, fence, place->told) && granted_at(hand, place) > place->told_at &&
         !place->may_repeat && !is_led_back(world, hand, place)) {
         find(world, "client %d.%d has fence %llu for lock%d, and somebody before had %llu",
              hand->client->number, hand->number, (unsigned long long)fence, hand->key,
@@ -339,13 +345,13 @@ static void judge_single_grant(struct world *world, struct hand *hand)
     /* A replica has taken over meanwhile, and this lock came back with its data: it was given
      * before others whom that one does not know. */
     bool returned = server->haunted && hand->struck;
-    judge_growth(world, hand, place);
+    judge_growth(world, hand, fence);
     if (is_told_late(hand) || (hand->struck && !is_confirmed(world, hand, 0))) {
         return;
     }
     if (fence == 0 && !hand->options.no_fence) {
         find(world, "client %d.%d has no fence", hand->client->number, hand->number);
-    } else if (is_behind(hand, place->fence) && !place->may_repeat && !returned) {
+    } else if (is_behind(hand, fence, place->fence) && !place->may_repeat && !returned) {
         find(world, "client %d.%d got fence %llu for lock%d, after %llu", hand->client->number,
              hand->number, (unsigned long long)fence, hand->key, (unsigned long long)place->fence);
     }

@@ -35,6 +35,12 @@ void judge_giver_up(struct world *world, const struct socket *socket);
 /* After each turn of a client. */
 void judge_client(struct client *client);
 
+/* The hand is confirming a grant, which it should do only if it cannot date that grant. */
+void judge_confirming(const struct hand *hand);
+
+/* An acquire has returned this fence. */
+void judge_growth(struct world *world, const struct hand *hand, uint64_t fence);
+
 /* A call has ended. */
 void judge_told(struct hand *hand, enum doing was, bool answer);
 

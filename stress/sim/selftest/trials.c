@@ -646,6 +646,7 @@ bool trials_run(struct world *world, FILE *out)
     all &= trials_try(world, KIND_SENTINELS, sentinel_harm_trials, out);
     all &= trials_try(world, KIND_PLAIN, result_trials, out);
     all &= trials_try(world, KIND_PLAIN, retry_trials, out);
+    all &= trials_try(world, KIND_PLAIN, grant_trials, out);
     all &= trials_try(world, KIND_PLAIN, idle_trials, out);
     all &= trials_try(world, KIND_QUORUM_5, quorum_idle_trials, out);
     all &= trials_try(world, KIND_PLAIN, recovery_trials, out);

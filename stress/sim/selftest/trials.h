@@ -19,6 +19,7 @@ extern const struct trial service_trials[];
 extern const struct trial result_trials[];
 extern const struct trial quorum_result_trials[];
 extern const struct trial retry_trials[];
+extern const struct trial grant_trials[];
 extern const struct trial idle_trials[];
 extern const struct trial quorum_idle_trials[];
 extern const struct trial recovery_trials[];

@@ -1,0 +1,143 @@
+/* Tests of the rules for put-backs in put_backs.c, and for grants in judge.c. trials.c explains how
+ * they work. */
+#include "stress/sim/checks/holders.h"
+#include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/put_backs.h"
+#include "stress/sim/faults/restarts.h"
+#include "stress/sim/selftest/trials.h"
+#include "stress/sim/world/net.h"
+#include "stress/sim/world/server.h"
+#include "stress/sim/world/world.h"
+
+#define OWNER "dl1-0123456789abcdef0123456789abcdef"
+
+static struct hand *hand_begin(struct world *world, enum doing doing)
+{
+    struct client *client = &world->clients[0];
+    struct hand *hand = &client->hands[0];
+    client->alive = true;
+    client->hand_count = 1;
+    *hand = (struct hand){.client = client,
+                          .lock = &client->locks[0],
+                          .doing = doing,
+                          .limit = 1,
+                          .began_at = world->now,
+                          .options = {.expiry_ms = 3000}};
+    lock_pretend(hand, OWNER);
+    return hand;
+}
+
+/* The server grants the lock to the hand now. */
+static void lock_store(struct world *world, struct holders *holders)
+{
+    server_obey(world, world->servers, 3, (const char *const[]){"SET", "lock0", OWNER});
+    holders_read(world, world->servers, 0, holders);
+    holders->all[0].granted_at = world->now;
+}
+
+/* ------------------------------------------------------------------------------------ put-backs */
+
+/* The server's clock, this long after the beginning of the second in which the server started. */
+static uint64_t fence_at(const struct world *world, int64_t after_us)
+{
+    const int64_t started_us = world->restarts.started_us[0];
+    return (uint64_t)(started_us - started_us % SECOND + after_us);
+}
+
+/* A rival has held the hand's lock, and the server has just restarted. */
+static struct claim *claim_begin(struct world *world, int64_t fence_after_us)
+{
+    struct claim *claim = &hand_begin(world, HOLDING)->claim;
+    process_start(world, world->servers, 0, world->now);
+    *claim = (struct claim){.confirmed_at = world->now - 3 * SECOND,
+                            .outdone_at = world->now - 2 * SECOND,
+                            .valid_until = NEVER,
+                            .fence = fence_at(world, fence_after_us),
+                            .seat = -1,
+                            .is_renewed = true};
+    return claim;
+}
+
+static bool puts_back_over(struct world *world, const struct claim *claim, uint64_t stored_fence)
+{
+    const struct order order = {.command = COMMAND_EXTEND, .owner = OWNER};
+    struct scene scene = {.place = world->servers[0].places, .stored_fence = stored_fence};
+    char fence[32];
+    (void)snprintf(fence, sizeof fence, "%llu", (unsigned long long)claim->fence);
+    server_obey(world, world->servers, 4,
+                (const char *const[]){"ZADD", "{lock0}:fence", fence, "f"});
+    lock_store(world, &scene.after);
+    scene.after.all[0].seat = claim->seat;
+
+    struct socket *socket = &world->sockets[net_connect(&world->clients[0], 0, false)];
+    socket->arrived_at = world->now;
+    judge_put_back(world, world->servers, socket, &order, &scene);
+    return world->broken;
+}
+
+static bool ignores_a_smaller_fence(struct world *world, bool excuse)
+{
+    const struct claim *claim = claim_begin(world, 5 * SECOND);
+    return puts_back_over(world, claim, fence_at(world, excuse ? -1 : 0));
+}
+
+static bool ignores_an_early_fence(struct world *world, bool excuse)
+{
+    const struct claim *claim = claim_begin(world, -5 * SECOND);
+    return puts_back_over(world, claim, excuse ? claim->fence - 1 : claim->fence + 1);
+}
+
+static bool ignores_a_break(struct world *world, bool excuse)
+{
+    struct claim *claim = claim_begin(world, 5 * SECOND);
+    claim->broken_at = excuse ? 0 : claim->outdone_at;
+    return puts_back_over(world, claim, fence_at(world, -1));
+}
+
+/* --------------------------------------------------------------------------------------- grants */
+
+enum { OLD_FENCE = 100, LATER_FENCE = 200 };
+
+static bool gets_an_old_fence(struct world *world, int limit, uint64_t put_back)
+{
+    struct place *place = world->servers[0].places;
+    struct hand *hand = hand_begin(world, ASKING);
+    hand->limit = limit;
+    *place = (struct place){.told = LATER_FENCE, .put_back = put_back};
+    lock_store(world, &place->holders);
+
+    judge_growth(world, hand, OLD_FENCE);
+    return world->broken;
+}
+
+static bool shares_an_old_fence(struct world *world, bool excuse)
+{
+    return gets_an_old_fence(world, UNLIMITED, excuse ? OLD_FENCE : OLD_FENCE + 1);
+}
+
+static bool gets_the_fence_of_a_put_back(struct world *world, bool excuse)
+{
+    return gets_an_old_fence(world, excuse ? UNLIMITED : 1, OLD_FENCE);
+}
+
+static bool confirms_a_hand_off(struct world *world, bool excuse)
+{
+    struct hand *hand = hand_begin(world, ASKING);
+    world->strict_at = 0;
+    hand->refused_at = world->now;
+    hand->was_unheard = excuse;
+
+    world->now += SECOND;
+    judge_confirming(hand);
+    return world->broken;
+}
+
+const struct trial grant_trials[] = {
+    {ignores_a_smaller_fence, "the rival's fence that it replaces is older than the server"},
+    {ignores_an_early_fence, "the rival's fence that it replaces is smaller than its own"},
+    {ignores_a_break, "no break has ended the lock that it puts back over such a fence"},
+    {shares_an_old_fence, "the old fence that it shares is that of a put-back"},
+    {gets_the_fence_of_a_put_back, "it gets the old fence of a put-back as a sharer"},
+    {confirms_a_hand_off, "the refusal before the hand-off that it confirms found no inbox"},
+    {NULL, NULL},
+};
