@@ -157,6 +157,7 @@ int64_t hold_up_us(const struct client *client, int64_t since)
     return callback_us + (lacks_sentinel ? AWAITS_US : 0);
 }
 
+/* A resumed socket skips all that arrives ahead of its late replies, and so also messages. */
 bool may_miss_messages(const struct client *client, int server, int64_t since)
 {
     const struct world *world = client->world;
@@ -165,7 +166,7 @@ bool may_miss_messages(const struct client *client, int server, int64_t since)
         bool is_its_inbox = socket->open && socket->is_inbox && socket->client == client->number &&
                             socket->server == server && socket->model.machine == MODEL_SERVER;
         if (is_its_inbox && socket->subscribed_at <= since && net_is_sound(socket) &&
-            socket->down.held_until < since) {
+            socket->down.held_until < since && !socket->session.catches_up) {
             return false;
         }
     }

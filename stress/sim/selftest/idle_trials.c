@@ -288,6 +288,24 @@ static bool misses_a_hint_and_its_check(struct world *world, bool excuse)
     return has_a_slow_inbox(world, true, excuse ? 2490 : 2520);
 }
 
+static bool has_a_resumed_inbox(struct world *world, bool catches_up, int span_ms)
+{
+    waiter_begin(world, LONG_MS, 1);
+    world->sockets[0].session.catches_up = catches_up;
+    script_run(world, 0, 200);
+    return sleeps_for(world, span_ms);
+}
+
+static bool skips_a_hint(struct world *world, bool excuse)
+{
+    return has_a_resumed_inbox(world, excuse, 1000);
+}
+
+static bool skips_a_hint_and_its_check(struct world *world, bool excuse)
+{
+    return has_a_resumed_inbox(world, true, excuse ? 2490 : 2520);
+}
+
 static bool sleeps_after_a_grant(struct world *world, bool excuse)
 {
     struct hand *hand = waiter_begin(world, 16, 1);
@@ -414,6 +432,8 @@ const struct trial idle_trials[] = {
     {follows_a_writer_that_left, "an operator has deleted the list of the readers"},
     {misses_a_hint, "a fault has delayed the hint that it misses"},
     {misses_a_hint_and_its_check, "its check has not been due since a hint was lost"},
+    {skips_a_hint, "the resumed inbox that skips a hint still awaits its late replies"},
+    {skips_a_hint_and_its_check, "its check has not been due since that inbox skipped a hint"},
     {sleeps_after_a_grant, "it pauses because it could not confirm a grant in time"},
     {pauses_after_a_grant, "its pause after a failed confirmation is that of any failure"},
     {keeps_its_pace_after_a_grant, "its options allow that long a pause after a confirmation"},
