@@ -1,5 +1,5 @@
-/* Tests of the rules for put-backs in put_backs.c, and for grants in judge.c. trials.c explains how
- * they work. */
+/* Tests of the rules for put-backs in put_backs.c, and for grants in judge.c.
+ * trials.c explains how they work. */
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/put_backs.h"
@@ -94,6 +94,19 @@ static bool ignores_a_break(struct world *world, bool excuse)
     return puts_back_over(world, claim, fence_at(world, -1));
 }
 
+/* A replica takes over. It has the writes from before the DEL, or the DEL too. */
+static bool ignores_a_deletion(struct world *world, bool excuse)
+{
+    struct claim *claim = claim_begin(world, -5 * SECOND);
+    claim->outdone_at = 0;
+    claim->deleted_at = world->now + (excuse ? MS : -MS);
+    server_remember(world, world->servers);
+
+    world->now += 2 * MS;
+    server_recall(world, world->servers);
+    return puts_back_over(world, claim, excuse ? 0 : claim->fence);
+}
+
 /* --------------------------------------------------------------------------------------- grants */
 
 enum { OLD_FENCE = 100, LATER_FENCE = 200 };
@@ -136,6 +149,7 @@ const struct trial grant_trials[] = {
     {ignores_a_smaller_fence, "the rival's fence that it replaces is older than the server"},
     {ignores_an_early_fence, "the rival's fence that it replaces is smaller than its own"},
     {ignores_a_break, "no break has ended the lock that it puts back over such a fence"},
+    {ignores_a_deletion, "a failover has erased the DEL of the lock that it puts back"},
     {shares_an_old_fence, "the old fence that it shares is that of a put-back"},
     {gets_the_fence_of_a_put_back, "it gets the old fence of a put-back as a sharer"},
     {confirms_a_hand_off, "the refusal before the hand-off that it confirms found no inbox"},
