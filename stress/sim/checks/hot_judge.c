@@ -16,18 +16,26 @@
 
 enum {
     ROUNDED_US = 2500,   /* a client's clock and its timers have whole milliseconds */
+    RELOAD_TRIPS = 4,    /* a step-out and an extend, each sent twice               */
     GRANTS_MIN = 20,     /* fewer say nothing about the share that is used          */
     USED_PERCENT = 50,   /* about 95 are usual, and 25 without the step-out         */
     QUORUM_PERCENT = 40, /* about 85 are usual, and 30 without the step-out         */
     UNEVEN_PERCENT = 20  /* in a quorum whose clocks or distances differ            */
 };
 
+/* NOSCRIPT delays a step-out or an extend by a round trip, which no waiter can plan for. */
+static bool reloads_scripts(const struct world *world)
+{
+    int64_t flushed_at = world->hot.flushed_at;
+    return flushed_at > 0 && world->now < flushed_at + RELOAD_TRIPS * longest_trip_us(world);
+}
+
 /* A stall can outlast the waits of a whole line, whose grants are then wasted. A quorum's life has
  * few grants, so those before the first timeouts would hide the waste. */
 static bool counts_grants(const struct world *world)
 {
     bool is_overloaded = world->quorum.need == 0 || world->now >= world->hot.wait_ms * MS;
-    return is_overloaded && world->now >= stall_is_over_at(world);
+    return is_overloaded && world->now >= stall_is_over_at(world) && !reloads_scripts(world);
 }
 
 /* An idle inbox may still lead to a former master, long after that fault. The server takes such a
@@ -101,6 +109,7 @@ void judge_hot_command(struct world *world, const struct order *order, const str
         world->hot.grants += counts_grants(world);
         if (holder->hand != NULL) {
             holder->hand->was_served = true;
+            holder->hand->has_counted_grant = counts_grants(world);
         }
         if (holder->hand != NULL && all_is_well(holder->hand) && world->quorum.need == 0) {
             judge_turn(world, holder->hand, scene);
@@ -111,7 +120,7 @@ void judge_hot_command(struct world *world, const struct order *order, const str
 void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer)
 {
     bool has_lock = answer && !dlock_is_degraded(hand->lock);
-    world->hot.used += has_lock && hand->key == HOT_KEY && counts_grants(world);
+    world->hot.used += has_lock && hand->key == HOT_KEY && hand->has_counted_grant;
     world->counts->hot.free_grants += has_lock && hand->key != HOT_KEY;
     if (world->hot.is_calm) {
         judge_timeout_result(world, hand, answer);

@@ -71,6 +71,7 @@ struct hot {
     int waits;            /* calls that have had a ticket, and are over      */
     int end_scripts;      /* step-outs, last looks and undos                 */
     int infos;            /* that such scripts ran, and no stall explains    */
+    int64_t flushed_at;   /* the last SCRIPT FLUSH; 0 = there was none       */
     struct stalls stalls;
 };
 

@@ -443,6 +443,7 @@ static void strike_service(struct world *world, struct server *server, int fault
         break;
     case FAULT_SCRIPT_FLUSH:
         model_forget_scripts(server->model);
+        world->hot.flushed_at = world->now;
         break;
     case FAULT_OUT_OF_MEMORY:
         server->full_until = until;

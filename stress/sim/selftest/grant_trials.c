@@ -1,11 +1,13 @@
-/* Tests of the rules for put-backs in put_backs.c, and for grants in judge.c.
+/* Tests of the rules for put-backs in put_backs.c, and for grants in judge.c and hot_judge.c.
  * trials.c explains how they work. */
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/put_backs.h"
+#include "stress/sim/clients/hot.h"
 #include "stress/sim/faults/restarts.h"
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/world/net.h"
+#include "stress/sim/world/quorum.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/world/world.h"
 
@@ -145,6 +147,21 @@ static bool confirms_a_hand_off(struct world *world, bool excuse)
     return world->broken;
 }
 
+/* No program gets any of the hot key's grants. */
+static bool wastes_grants(struct world *world, bool excuse)
+{
+    struct scene scene = {0};
+    lock_store(world, &scene.after);
+    world->hot.flushed_at = world->now - (excuse ? 3 : 4) * longest_trip_us(world);
+    for (int i = 0; i < 20; i++) {
+        judge_hot_command(world, &(struct order){.command = COMMAND_GIVE_BACK}, &scene);
+    }
+
+    world->hot.is_calm = true;
+    judge_hot_end(world);
+    return world->broken;
+}
+
 const struct trial grant_trials[] = {
     {ignores_a_smaller_fence, "the rival's fence that it replaces is older than the server"},
     {ignores_an_early_fence, "the rival's fence that it replaces is smaller than its own"},
@@ -153,5 +170,6 @@ const struct trial grant_trials[] = {
     {shares_an_old_fence, "the old fence that it shares is that of a put-back"},
     {gets_the_fence_of_a_put_back, "it gets the old fence of a put-back as a sharer"},
     {confirms_a_hand_off, "the refusal before the hand-off that it confirms found no inbox"},
+    {wastes_grants, "the grants that it wastes come within a few round trips of a SCRIPT FLUSH"},
     {NULL, NULL},
 };
