@@ -66,6 +66,8 @@ cat >project/CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 4.4)
 project(program C)
 set(DISABLE_TESTS ON CACHE BOOL "")
+# hiredis asks for a CMake that is older than CMake 4 supports.
+set(CMAKE_POLICY_VERSION_MINIMUM 3.5)
 add_subdirectory(subprojects/hiredis-1)
 add_subdirectory(subprojects/dlock)
 add_executable(program program.c)
