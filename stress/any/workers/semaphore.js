@@ -3,6 +3,8 @@ const readline = require('readline');
 const Redis = require('ioredis');
 const { Mutex, TimeoutError } = require('redis-semaphore');
 
+// The package does not export this file.
+const { version } = require(`${process.env.NODE_PATH}/redis-semaphore/package.json`);
 const client = new Redis(process.env.REDIS_URL).on('error', (e) => console.error(e.message));
 let mutex;
 const calls = {
@@ -16,7 +18,7 @@ const calls = {
 };
 const failure = (e) => (e instanceof TimeoutError ? 'busy' : `error ${e.message}`);
 
-console.log('ready redis-semaphore', require('redis-semaphore/package.json').version);
+console.log('ready redis-semaphore', version);
 readline.createInterface({ input: process.stdin }).on('line', async (line) => {
     const [verb, key, leaseMs] = line.split(' ');
     console.log(await calls[verb](key, Number(leaseMs)).catch(failure));

@@ -228,6 +228,7 @@ TEST(an_old_finding_needs_a_lookup)
         world_sleep(&the_world, 2000);
         locks_at(THIRD);
         assert_int_equal(acquires_at(NEW), 0);
+        assert_int_equal(server_at(NEW)->connects, 1);   /* only the scout's */
         pods_end();
     }
 }
