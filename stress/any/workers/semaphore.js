@@ -1,10 +1,11 @@
 // The worker for redis-semaphore's Mutex.
+const path = require('path');
 const readline = require('readline');
 const Redis = require('ioredis');
 const { Mutex, TimeoutError } = require('redis-semaphore');
 
-// The package does not export this file.
-const { version } = require(`${process.env.NODE_PATH}/redis-semaphore/package.json`);
+// The package does not export its package.json.
+const { version } = require(path.resolve(process.env.NODE_PATH, 'redis-semaphore/package.json'));
 const client = new Redis(process.env.REDIS_URL).on('error', (e) => console.error(e.message));
 let mutex;
 const calls = {
