@@ -5,7 +5,7 @@ const Redis = require('ioredis');
 const { Mutex, TimeoutError } = require('redis-semaphore');
 
 // The package does not export its package.json.
-const { version } = require(path.resolve(process.env.NODE_PATH, 'redis-semaphore/package.json'));
+const { version } = require(path.join(require.resolve('redis-semaphore'), '../../package.json'));
 const client = new Redis(process.env.REDIS_URL).on('error', (e) => console.error(e.message));
 let mutex;
 const calls = {
