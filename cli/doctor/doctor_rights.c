@@ -150,11 +150,14 @@ static struct lack lack_of(uint64_t denied, unsigned wanted)
 
 static void check_untried_rights(struct report *report)
 {
+    /* find_obstacles() tries the rights that the replicas' confirmation needs, but only later. */
+    bool knows_all = report->rights.is_known && !report->setup.finds_replicas;
+
     struct lack lack = lack_of(report->rights.denied, WORKS_ALL & ~(unsigned)WORKS_SHARING);
     if (lack.features != 0) {
         say_unchecked(report, lack.features, "rights",
                       "the test locks work, but other calls can fail: allow%s", lack.rules);
-    } else if (report->rights.is_known) {
+    } else if (knows_all) {
         say(report, LEVEL_OK, "rights", "this user has every right that a lock needs");
     } else {
         say(report, LEVEL_OK, "rights", "this user has every right that the test locks need");

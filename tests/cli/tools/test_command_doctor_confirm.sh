@@ -99,6 +99,8 @@ check 'replicas=1 of one: its price is named, and the status stays' \
 
 allow "$master" locker -wait && doctor
 check 'no WAIT: a warning names the right' eval 'warns "replicas .*allow" && says "allow +wait"'
+check 'no WAIT: no line claims that every right is there' \
+    eval '! says "every right that a lock needs"'
 check 'no WAIT: the lag needs a limit' finds warning 'min replicas'
 allow "$master" locker +wait -info && doctor
 check 'no INFO: the warning names the partition' warns 'info .*+info.* partition'
