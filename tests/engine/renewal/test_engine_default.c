@@ -486,6 +486,86 @@ TEST(an_open_inbox_reports_a_break_at_once_and_costs_no_renewal, SCENE)
     assert_int_equal(call->lost, 1);
 }
 
+/* ------------------------------------------------------------ what the renewer leaves to callers */
+
+/* The call returns at the moment of the hand-off's message. */
+static dlock_lock *take_by_hand_off(void)
+{
+    ghost_hold(&the_world, "k", AGES);
+    world_at(&the_world, SHORT_HOLD, ghost_release);
+    return take("k", OPTIONS(.expiry_ms = 0, .wait_ms = AGES));
+}
+
+TEST(the_renewer_polls_the_inbox_10_ms_after_its_last_message, SCENE)
+{
+    dlock_lock *lock = take_by_hand_off();
+    the_crowd.meddled = true;
+    break_lock();
+
+    work(9);
+    assert_true(dlock_is_acquired(lock));
+    work(2);
+    assert_false(dlock_is_acquired(lock));
+}
+
+TEST(the_renewer_keeps_polling_the_inbox_for_a_call_that_no_thread_waits_for, SCENE)
+{
+    (void)take_by_hand_off();
+    ghost_hold(&the_world, "other", AGES);
+    struct call *waiter = crowd_acquire(&the_crowd, 0, "other", OPTIONS(.wait_ms = AGES));
+    work(2 * TRIP);
+
+    ghost_release_key(&the_world, "other");
+    work(TRIP);
+    assert_true(dlock_is_acquired(&waiter->lock));
+    run(SETTLE);
+}
+
+/* Would an unlock of the mutex wake a renewer that has left these links to the callers? */
+static bool wakes_renewer(bool skips_commands, bool skips_inboxes)
+{
+    dlock_factory *factory = first_factory();
+    dlocki_plan plan = {.skips_commands = skips_commands, .skips_inboxes = skips_inboxes};
+    plan.until = the_world.now + 1;
+    DLOCKI_EACH_LINK (link, &factory->active) {
+        (void)dlocki_plan_add(&plan, link);
+    }
+    return dlocki_plan_is_old(factory, &plan);
+}
+
+/* Between two leaders, the renewer would take the replies of 64 busy threads from them. */
+TEST(a_call_wakes_the_renewer_unless_a_caller_is_about_to_lead, SCENE)
+{
+    dlock_factory *factory = first_factory();
+    (void)take_by_hand_off();
+    assert_false(wakes_renewer(true, true));
+
+    (void)crowd_acquire(&the_crowd, 0, "other", NO_LEASE);
+    assert_true(wakes_renewer(true, false));
+    assert_true(wakes_renewer(false, true));
+
+    static const dlocki_record sleeper;
+    factory->waits.next_leader = &sleeper;
+    assert_false(wakes_renewer(true, true));
+    factory->waits.next_leader = NULL;
+    run(SETTLE);
+}
+
+/* A thread that has been woken to lead can be inside a slow signal handler. */
+TEST(the_renewer_reads_the_replies_if_the_next_leader_stalls, SCENE)
+{
+    dlock_factory *factory = first_factory();
+    take("other", OPTIONS(.expiry_ms = DEFAULT));
+    struct call *call = crowd_acquire(&the_crowd, 0, "k", OPTIONS(.expiry_ms = DEFAULT));
+
+    static const dlocki_record sleeper;
+    factory->waits.next_leader = &sleeper;
+    work(DLOCKI_UNPOLLED_MS + TRIP);
+    factory->waits.next_leader = NULL;
+    assert_true(dlock_is_acquired(&call->lock));
+    run(SETTLE);
+}
+
 /* -------------------------------------------------------------------------- dlock_release_after */
 
 /* The lock must end when its present validity does, and nothing may keep it on the server. */
