@@ -56,13 +56,18 @@ static void dlocki_records_free(dlock_factory *factory)
     }
 }
 
-static dlocki_list *dlocki_key_chain(dlocki_records *records, const dlocki_record *lock)
+static inline uint64_t dlocki_key_hash(const dlocki_record *lock)
 {
     uint64_t hash = 0;
     for (int i = 0; i < lock->_key_length; i++) {
         hash = (hash + (unsigned char)lock->_key[i]) * DLOCKI_MIXER;
     }
-    return &records->chains[(hash >> 48) % DLOCKI_CHAINS];
+    return hash;
+}
+
+static dlocki_list *dlocki_key_chain(dlocki_records *records, const dlocki_record *lock)
+{
+    return &records->chains[(dlocki_key_hash(lock) >> 48) % DLOCKI_CHAINS];
 }
 
 static void dlocki_reclaim_plan(dlocki_records *records, dlocki_record *lock, int64_t at)

@@ -89,6 +89,74 @@ TEST(who_waits_for_replicas_may_be_cancelled)
     end(crowd);
 }
 
+/* Hands "k" to a waiter of another factory. Returns when the release has its reply. */
+static void hand_over(struct crowd *crowd)
+{
+    struct call *holder = crowd_take(crowd, 0, "k", &lease);
+    crowd_join(crowd, &fake_kernel, NULL);
+    crowd_acquire(crowd, 1, "k", &waits);
+    crowd_run(crowd, 100);
+
+    crowd_release(holder);
+    crowd_finish(crowd, holder);
+}
+
+/* Is a WAIT sent together with the next acquire of this key? */
+static bool sends_wait_ahead(struct crowd *crowd, const char *key)
+{
+    int before = world_seen(crowd->world, DLOCKI_COMMAND_WAIT);
+    struct call *call = crowd_acquire(crowd, 0, key, &lease);
+    crowd_run(crowd, LATENCY + 1);
+    bool was_sent = world_seen(crowd->world, DLOCKI_COMMAND_WAIT) > before;
+
+    crowd_finish(crowd, call);
+    return was_sent;
+}
+
+TEST(no_wait_is_sent_ahead_for_a_lock_that_was_just_handed_over)
+{
+    static const struct {
+        const char *key;
+        int64_t pause_ms;
+        bool is_ahead;
+    } cases[] = {{"k", 0, false}, {"other", 0, true}, {"k", 100, true}};
+
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct crowd *crowd = begin();
+        hand_over(crowd);
+        crowd_run(crowd, cases[i].pause_ms);
+        assert_int_equal(sends_wait_ahead(crowd, cases[i].key), cases[i].is_ahead);
+        end(crowd);
+    }
+}
+
+TEST(a_wait_is_sent_ahead_after_a_release_without_waiters)
+{
+    struct crowd *crowd = begin();
+    struct call *holder = crowd_take(crowd, 0, "k", &lease);
+    crowd_release(holder);
+    crowd_finish(crowd, holder);
+
+    assert_true(sends_wait_ahead(crowd, "k"));
+    end(crowd);
+}
+
+TEST(a_grant_that_was_not_expected_needs_the_replicas_too)
+{
+    for (int replicas = REPLICAS - 1; replicas <= REPLICAS; replicas++) {
+        struct crowd *crowd = begin();
+        hand_over(crowd);
+        crowd->meddled = true;
+        ghost_run(crowd->world, SCRIPT_TEXT(BREAK), "k", "", "");
+        world_switches(crowd->world)->replicas = replicas;
+
+        struct call *call = crowd_acquire(crowd, 0, "k", &lease);
+        crowd_finish(crowd, call);
+        assert_int_equal(call->answer, replicas == REPLICAS);
+        end(crowd);
+    }
+}
+
 /* A server that has become a replica meanwhile, or lets nobody ask. */
 TEST(what_cannot_be_asked_is_not_believed)
 {
