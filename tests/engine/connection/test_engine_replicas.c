@@ -102,10 +102,10 @@ static void hand_over(struct crowd *crowd)
 }
 
 /* Is a WAIT sent together with the next acquire of this key? */
-static bool sends_wait_ahead(struct crowd *crowd, const char *key)
+static bool sends_wait_ahead(struct crowd *crowd, const char *key, int holders)
 {
     int before = world_seen(crowd->world, DLOCKI_COMMAND_WAIT);
-    struct call *call = crowd_acquire(crowd, 0, key, &lease);
+    struct call *call = crowd_acquire(crowd, 0, key, &(dlock_options){.holders = holders});
     crowd_run(crowd, LATENCY + 1);
     bool was_sent = world_seen(crowd->world, DLOCKI_COMMAND_WAIT) > before;
 
@@ -118,14 +118,21 @@ TEST(no_wait_is_sent_ahead_for_a_lock_that_was_just_handed_over)
     static const struct {
         const char *key;
         int64_t pause_ms;
+        int holders;
         bool is_ahead;
-    } cases[] = {{"k", 0, false}, {"other", 0, true}, {"k", 100, true}};
+    } cases[] = {
+        {"k", 0, 1, false},
+        {"other", 0, 1, true},
+        {"k", 100, 1, true},
+        {"k", 0, DLOCK_SHARED, true},   /* it may join the clients that were handed the lock */
+    };
 
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct crowd *crowd = begin();
         hand_over(crowd);
         crowd_run(crowd, cases[i].pause_ms);
-        assert_int_equal(sends_wait_ahead(crowd, cases[i].key), cases[i].is_ahead);
+        assert_int_equal(sends_wait_ahead(crowd, cases[i].key, cases[i].holders),
+                         cases[i].is_ahead);
         end(crowd);
     }
 }
@@ -137,7 +144,7 @@ TEST(a_wait_is_sent_ahead_after_a_release_without_waiters)
     crowd_release(holder);
     crowd_finish(crowd, holder);
 
-    assert_true(sends_wait_ahead(crowd, "k"));
+    assert_true(sends_wait_ahead(crowd, "k", 1));
     end(crowd);
 }
 

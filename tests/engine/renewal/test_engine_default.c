@@ -496,7 +496,7 @@ static dlock_lock *take_by_hand_off(void)
     return take("k", OPTIONS(.expiry_ms = 0, .wait_ms = AGES));
 }
 
-TEST(the_renewer_polls_the_inbox_10_ms_after_its_last_message, SCENE)
+TEST(the_renewer_polls_the_inbox_10_ms_after_a_hand_off, SCENE)
 {
     dlock_lock *lock = take_by_hand_off();
     the_crowd.meddled = true;
@@ -506,6 +506,23 @@ TEST(the_renewer_polls_the_inbox_10_ms_after_its_last_message, SCENE)
     assert_true(dlock_is_acquired(lock));
     work(2);
     assert_false(dlock_is_acquired(lock));
+}
+
+/* A break on a quorum sends one message from each server. */
+TEST(a_break_does_not_delay_the_next_one, SCENE)
+{
+    dlock_lock *first = take("other", NULL);
+    dlock_lock *second = take("k", NULL);
+    work(2 * SHORT_HOLD);
+
+    the_crowd.meddled = true;
+    ghost_run(&the_world, SCRIPT_TEXT(BREAK), "other", "", "");
+    work(TRIP);
+    assert_false(dlock_is_acquired(first));
+
+    break_lock();
+    work(TRIP);
+    assert_false(dlock_is_acquired(second));
 }
 
 TEST(the_renewer_keeps_polling_the_inbox_for_a_call_that_no_thread_waits_for, SCENE)
@@ -564,6 +581,22 @@ TEST(the_renewer_reads_the_replies_if_the_next_leader_stalls, SCENE)
     factory->waits.next_leader = NULL;
     assert_true(dlock_is_acquired(&call->lock));
     run(SETTLE);
+}
+
+TEST(an_unread_reply_is_no_outage_if_the_next_leader_stalls, SCENE)
+{
+    dlock_factory *factory = first_factory();
+    take("other", OPTIONS(.expiry_ms = DEFAULT));
+    ghost_hold(&the_world, "k", AGES);
+    struct call *call =
+        crowd_acquire(&the_crowd, 0, "k", OPTIONS(.wait_ms = 50, .fail_open = true));
+
+    static const dlocki_record sleeper;
+    factory->waits.next_leader = &sleeper;
+    work(50 + TRIP);
+    factory->waits.next_leader = NULL;
+    run(SETTLE);
+    assert_no(call->answer, &call->lock, DLOCK_TIMEOUT);
 }
 
 /* -------------------------------------------------------------------------- dlock_release_after */
