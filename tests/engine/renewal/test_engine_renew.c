@@ -441,8 +441,8 @@ TEST(an_answer_that_is_read_after_the_end_renews_nothing)
     }
 }
 
-/* When the process goes on, the factory's own thread may be the first to look, and it leaves the
- * connection to a caller: what he has not read yet did not come too late. */
+/* A process can be stopped between its poll and its timers. A reply that has arrived meanwhile did
+ * not come too late. */
 TEST(an_answer_that_nobody_has_read_yet_is_not_overdue)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
@@ -453,8 +453,8 @@ TEST(an_answer_that_nobody_has_read_yet_is_not_overdue)
     crowd->stopped[0] = true;
     crowd_run(crowd, DLOCK_DEFAULT_COMMAND_TIMEOUT_MS + 100);
     dlocki_factory_lock(factory);
-    factory->waits.renewal.skips_commands = true;
-    dlocki_wait(factory, &factory->waits.renewal, factory->waker, false);
+    factory->now = factory->kernel->now(factory->context);
+    dlocki_timers(factory);
     dlocki_factory_unlock(factory);
     crowd->stopped[0] = false;
     crowd_finish(crowd, call);
