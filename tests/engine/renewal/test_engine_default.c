@@ -486,7 +486,7 @@ TEST(an_open_inbox_reports_a_break_at_once_and_costs_no_renewal, SCENE)
     assert_int_equal(call->lost, 1);
 }
 
-/* ------------------------------------------------------------ what the renewer leaves to callers */
+/* ----------------------------------------------------------- what the renewer leaves to callers */
 
 /* The call returns at the moment of the hand-off's message. */
 static dlock_lock *take_by_hand_off(void)
