@@ -599,6 +599,21 @@ TEST(an_unread_reply_is_no_outage_if_the_next_leader_stalls, SCENE)
     assert_no(call->answer, &call->lock, DLOCK_TIMEOUT);
 }
 
+/* Both threads wake at the timeout. If the renewer comes first, it must not just dial again. */
+TEST(a_connect_times_out_once_if_the_renewer_wakes_before_the_leader, SCENE)
+{
+    dlock_factory *factory = first_factory();
+    the_world.addresses[0].delay_ms = AGES;
+    struct call *call = crowd_acquire(&the_crowd, 0, "k", NO_LEASE);
+
+    factory->waits.lead.active = true;
+    factory->waits.lead.wake_fd = -1;
+    work(DLOCK_DEFAULT_CONNECT_TIMEOUT_MS + TRIP);
+    factory->waits.lead.active = false;
+    assert_code(&call->lock, DLOCK_UNREACHABLE);
+    run(SETTLE);
+}
+
 /* -------------------------------------------------------------------------- dlock_release_after */
 
 /* The lock must end when its present validity does, and nothing may keep it on the server. */

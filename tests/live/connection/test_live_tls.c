@@ -604,7 +604,6 @@ TEST(a_server_that_stands_still_is_given_up_in_time)
     assert_yes(dlock_acquire(factory, &lock, "k", &lease), &lock);
     server_pause(&peer.live.server);
     config.connect_timeout_ms = 300;
-    config.command_timeout_ms = 5000;   /* so that a busy machine does not use up the call's time */
     check_refused(peer.url, &config, DLOCK_UNREACHABLE, "did not answer the TLS handshake in time");
     assert_no(dlock_extend(&lock, 0), &lock, DLOCK_UNREACHABLE);
     server_continue(&peer.live.server);

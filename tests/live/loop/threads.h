@@ -90,6 +90,14 @@ TEST(sixteen_threads_on_one_key_exclude_each_other_and_all_are_served, LIVE)
     live_end(live);
 }
 
+/* With a lease there is no renewal thread, which would read for the sleepers. */
+static void waiter_start(struct caller *caller, dlock_factory *factory, const char *key,
+                         int64_t wait_ms)
+{
+    const dlock_options options = {.expiry_ms = 30000, .wait_ms = wait_ms};
+    caller_start_with(caller, factory, key, options, 0);
+}
+
 /* The first to wait reads for all. When its own call is over, another must read, or nobody is ever
  * told anything: the leases are so long that only a message can end the waiting. */
 TEST(a_leader_whose_call_ends_passes_the_lead_on, LIVE)
@@ -106,11 +114,11 @@ TEST(a_leader_whose_call_ends_passes_the_lead_on, LIVE)
         dlock_lock two = DLOCK_INIT;
         assert_yes(dlock_acquire(other, &one, "one", &once), &one);
         assert_yes(dlock_acquire(other, &two, "two", &once), &two);
-        caller_start(&leader, live->factory, "one", ending == TIMED_OUT ? 600 : DLOCK_FOREVER, 0);
+        waiter_start(&leader, live->factory, "one", ending == TIMED_OUT ? 600 : DLOCK_FOREVER);
         server_soon(&live->server, "ZCARD {one}:queue", 1);
-        caller_start(&second, live->factory, "two", DLOCK_FOREVER, 0);
+        waiter_start(&second, live->factory, "two", DLOCK_FOREVER);
         server_soon(&live->server, "ZCARD {two}:queue", 1);
-        caller_start(&third, live->factory, "two", 900, 0);
+        waiter_start(&third, live->factory, "two", 900);
         server_soon(&live->server, "ZCARD {two}:queue", 2);
         if (ending == GRANTED) {
             assert_yes(dlock_release(&one), &one);
