@@ -557,12 +557,11 @@ TEST(a_call_wakes_the_renewer_unless_a_caller_is_about_to_lead, SCENE)
     (void)take_by_hand_off();
     assert_false(wakes_renewer(true, true));
 
-    (void)crowd_acquire(&the_crowd, 0, "other", NO_LEASE);
+    struct call *call = crowd_acquire(&the_crowd, 0, "other", NO_LEASE);
     assert_true(wakes_renewer(true, false));
     assert_true(wakes_renewer(false, true));
 
-    static const dlocki_record sleeper;
-    factory->waits.next_leader = &sleeper;
+    factory->waits.next_leader = record_of(&call->lock);
     assert_false(wakes_renewer(true, true));
     factory->waits.next_leader = NULL;
     run(SETTLE);
@@ -575,10 +574,26 @@ TEST(the_renewer_reads_the_replies_if_the_next_leader_stalls, SCENE)
     take("other", OPTIONS(.expiry_ms = DEFAULT));
     struct call *call = crowd_acquire(&the_crowd, 0, "k", OPTIONS(.expiry_ms = DEFAULT));
 
-    static const dlocki_record sleeper;
-    factory->waits.next_leader = &sleeper;
+    factory->waits.next_leader = record_of(&call->lock);
     work(DLOCKI_UNPOLLED_MS + TRIP);
     factory->waits.next_leader = NULL;
+    assert_true(dlock_is_acquired(&call->lock));
+    run(SETTLE);
+}
+
+TEST(a_next_leader_that_stalls_delays_no_renewal_and_no_started_call, SCENE)
+{
+    dlock_factory *factory = first_factory();
+    dlock_lock *lock = take("other", OPTIONS(.expiry_ms = 150, .auto_renew = true));
+
+    static const dlocki_record sleeper;
+    factory->waits.next_leader = &sleeper;
+    work(1000);
+    struct call *call = crowd_acquire(&the_crowd, 0, "k", OPTIONS(.expiry_ms = DEFAULT));
+    work(2 * TRIP);
+    factory->waits.next_leader = NULL;
+
+    assert_true(dlock_is_acquired(lock));
     assert_true(dlock_is_acquired(&call->lock));
     run(SETTLE);
 }
@@ -591,8 +606,7 @@ TEST(an_unread_reply_is_no_outage_if_the_next_leader_stalls, SCENE)
     struct call *call =
         crowd_acquire(&the_crowd, 0, "k", OPTIONS(.wait_ms = 50, .fail_open = true));
 
-    static const dlocki_record sleeper;
-    factory->waits.next_leader = &sleeper;
+    factory->waits.next_leader = record_of(&call->lock);
     work(50 + TRIP);
     factory->waits.next_leader = NULL;
     run(SETTLE);
