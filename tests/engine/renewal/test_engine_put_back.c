@@ -458,6 +458,22 @@ TEST(a_single_attempt_waits_a_second_for_a_free_lock)
     }
 }
 
+/* A proxy delivers the ask of a broken connection after its undo. */
+TEST(a_late_ask_of_the_same_call_does_not_make_the_lock_busy)
+{
+    scene_on(&single);
+    crash(&single);
+    several_fault(0, FAULT_CLOSE_BEFORE, ASK);
+    struct call *call = ask_for(RIVAL, ONCE);
+    char owner[DLOCKI_OWNER_LENGTH + 1];
+    memcpy(owner, seen_next(ASK)->owner, sizeof owner);
+
+    assert_false(within(GRACE / 2, call));
+    ghost_run(on(0), "return redis.call('SET', KEYS[1], ARGV[1], 'PX', 30000)", "k", owner, "");
+    assert_succeeds(GRACE, call);
+    servers_end();
+}
+
 TEST(a_shorter_wait_names_the_restart)
 {
     scene_on(&single);
