@@ -13,6 +13,9 @@ cd "$(dirname "$0")/../../.." || exit 1
 key=steps
 mkfifo "$work/input"
 
+# If this script ends early, TERM would not end hold.
+trap '[ -z "$running" ] || kill -s KILL "$running"; tidy' EXIT
+
 # starts_hold OPTION...: descriptor 6 is its input. Writing to it is safe after hold has exited.
 starts_hold() {
     exec 6>&-

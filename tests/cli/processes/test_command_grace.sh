@@ -95,6 +95,7 @@ passes_for "$running" 110 && sleep 0.3
 passes 700
 kill -s CONT "$server_pid"
 until_true 20 is_renewed && sleep 0.3
+kill -s STOP "$running"
 passes_for "$guard" 700
 check 'a slow link leaves time for the next renewal' eval 'sleep 0.5 && not silent'
 outage_ends

@@ -572,6 +572,7 @@ TEST(the_renewer_reads_the_replies_if_the_next_leader_stalls, SCENE)
 {
     dlock_factory *factory = first_factory();
     take("other", OPTIONS(.expiry_ms = DEFAULT));
+    run(SETTLE);   /* the renewer would read the reply to the connection's name at once */
     struct call *call = crowd_acquire(&the_crowd, 0, "k", OPTIONS(.expiry_ms = DEFAULT));
 
     factory->waits.next_leader = record_of(&call->lock);
@@ -602,6 +603,7 @@ TEST(an_unread_reply_is_no_outage_if_the_next_leader_stalls, SCENE)
 {
     dlock_factory *factory = first_factory();
     take("other", OPTIONS(.expiry_ms = DEFAULT));
+    run(SETTLE);   /* the renewer would read the reply to the connection's name at once */
     ghost_hold(&the_world, "k", AGES);
     struct call *call =
         crowd_acquire(&the_crowd, 0, "k", OPTIONS(.wait_ms = 50, .fail_open = true));
