@@ -224,6 +224,20 @@ TEST(a_sharer_returns_after_another_has_come_and_gone)
     servers_end();
 }
 
+TEST(a_sharer_returns_although_a_snapshot_has_its_expired_lease)
+{
+    struct call *first;
+    struct call *second;
+    one_sharer_returns(&first, &second);
+    const char *owner = dlock_owner(&first->lock);
+    ghost_run(on(0), "return redis.call('ZADD', KEYS[3], -1000, ARGV[1])", "k", owner, "");
+
+    holder_continues();
+    assert_int_equal(first->lost, 0);
+    crowd_check_sharer(on(0), &first->lock, "k");
+    servers_end();
+}
+
 TEST(a_shared_lock_that_was_deleted_stays_deleted)
 {
     struct call *first;

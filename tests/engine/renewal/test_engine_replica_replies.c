@@ -64,6 +64,21 @@ TEST(a_renewed_lock_outlasts_an_empty_replica)
     }
 }
 
+/* Its extend declares only the lock's key. */
+TEST(a_lock_without_a_fence_outlasts_an_empty_replica_too)
+{
+    struct call *call =
+        holder_of(OPTIONS(.expiry_ms = LEASE, .auto_renew = true, .no_fence = true));
+    replica_appears();
+    run(LEASE / 2);
+    master_returns();
+    run(2 * LEASE);
+
+    assert_int_equal(call->lost, 0);
+    leave(call);
+    scene_end();
+}
+
 TEST(a_replica_that_stays_ends_the_lock_with_its_validity)
 {
     struct call *call = holder_of(RENEWED);
