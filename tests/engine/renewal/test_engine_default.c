@@ -567,6 +567,24 @@ TEST(a_call_wakes_the_renewer_unless_a_caller_is_about_to_lead, SCENE)
     run(SETTLE);
 }
 
+TEST(the_next_leader_also_reads_for_the_other_sleepers, SCENE)
+{
+    dlock_factory *factory = first_factory();
+    (void)take_by_hand_off();
+    dlocki_record *leader = record_of(&crowd_acquire(&the_crowd, 0, "a", NO_LEASE)->lock);
+    dlocki_record *other = record_of(&crowd_acquire(&the_crowd, 0, "b", NO_LEASE)->lock);
+    factory->waits.next_leader = leader;
+    assert_true(wakes_renewer(true, false));
+
+    static dlocki_sleeper sleeper;
+    other->_sleeper = &sleeper;
+    assert_false(wakes_renewer(true, false));
+
+    other->_sleeper = NULL;
+    factory->waits.next_leader = NULL;
+    run(SETTLE);
+}
+
 /* A thread that has been woken to lead can be inside a slow signal handler. */
 TEST(the_renewer_reads_the_replies_if_the_next_leader_stalls, SCENE)
 {

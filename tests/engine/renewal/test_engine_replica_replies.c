@@ -48,27 +48,9 @@ static void master_returns(void)
         assert_says(dlock_why(lock), "replica"); \
     } while (0)
 
-TEST(a_renewed_lock_outlasts_an_empty_replica)
+static void outlasts_empty_replica(const dlock_options *options)
 {
-    for (size_t i = 0; i < COUNT(kinds); i++) {
-        struct call *call =
-            holder_of(OPTIONS(.expiry_ms = LEASE, .auto_renew = true, .holders = kinds[i]));
-        replica_appears();
-        run(LEASE / 2);
-        master_returns();
-        run(2 * LEASE);
-
-        assert_int_equal(call->lost, 0);
-        leave(call);
-        scene_end();
-    }
-}
-
-/* Its extend declares only the lock's key. */
-TEST(a_lock_without_a_fence_outlasts_an_empty_replica_too)
-{
-    struct call *call =
-        holder_of(OPTIONS(.expiry_ms = LEASE, .auto_renew = true, .no_fence = true));
+    struct call *call = holder_of(options);
     replica_appears();
     run(LEASE / 2);
     master_returns();
@@ -77,6 +59,20 @@ TEST(a_lock_without_a_fence_outlasts_an_empty_replica_too)
     assert_int_equal(call->lost, 0);
     leave(call);
     scene_end();
+}
+
+TEST(a_renewed_lock_outlasts_an_empty_replica)
+{
+    for (size_t i = 0; i < COUNT(kinds); i++) {
+        outlasts_empty_replica(
+            OPTIONS(.expiry_ms = LEASE, .auto_renew = true, .holders = kinds[i]));
+    }
+}
+
+/* Its extend declares only the lock's key. */
+TEST(a_lock_without_a_fence_outlasts_an_empty_replica_too)
+{
+    outlasts_empty_replica(OPTIONS(.expiry_ms = LEASE, .auto_renew = true, .no_fence = true));
 }
 
 TEST(a_replica_that_stays_ends_the_lock_with_its_validity)
