@@ -104,6 +104,7 @@ static dlocki_debt *dlocki_owe(const dlocki_record *lock, unsigned bound_to)
         debt->lease_ms = DLOCKI_ACQUIRES(lock->_phase)
                              ? lock->_lease_ms
                              : dlocki_most(1, dlocki_plus(lock->_expired_by, -node->factory->now));
+        debt->may_be_overtaken = lock->_phase == DLOCKI_PHASE_ASK && lock->_unsure && bound_to == 0;
         debt->held_until = DLOCKI_ACQUIRES(lock->_phase) ? 0 : lock->_expired_by;
         if (DLOCKI_ACQUIRES(lock->_phase) && !lock->_unsure && lock->_given_us == 0) {
             debt->refused_at = lock->_refused_at;
@@ -184,13 +185,29 @@ static void dlocki_debts_await_asks(dlocki_node *node)
     }
 }
 
+/* An undo that its ask may overtake is shelved in a grace period: see net/restart.h. Connections
+ * that keep ending prolong that period, so `due_at` limits the time on the shelf. */
+static void dlocki_debt_settle(dlocki_node *node, dlocki_debt *debt)
+{
+    const dlock_factory *factory = node->factory;
+    if (!debt->may_be_overtaken || factory->now >= node->restart.grace_ends) {
+        dlocki_debt_remove(&node->debts, debt);
+        return;
+    }
+
+    debt->may_be_overtaken = false;
+    debt->due_at = dlocki_plus(factory->now, DLOCKI_YOUNG_MS);
+    dlocki_list_append(&node->debts.shelved, &debt->item);
+    node->debts.count--;
+}
+
 static void dlocki_debt_replied(dlocki_node *node, dlocki_debt *debt, const dlocki_verdict *verdict)
 {
     if (verdict->kind == DLOCKI_VERDICT_FLAGS) {
         dlocki_note_mute(node->factory, NULL, verdict->flags);
         node->factory->stats.undone++;
         node->debts.hurried = false;
-        dlocki_debt_remove(&node->debts, debt);
+        dlocki_debt_settle(node, debt);
     } else if (verdict->kind == DLOCKI_VERDICT_REFUSED) {   /* retrying cannot fix that */
         dlocki_debt_remove(&node->debts, debt);
     } else {

@@ -138,17 +138,20 @@ TEST(no_wait_is_sent_ahead_for_a_lock_that_was_just_handed_over)
 }
 
 /* The next holder may be so near to the server that it has released the lock again. */
-TEST(a_short_wait_needs_only_one_round_trip_after_a_hand_over)
+TEST(a_short_wait_or_lease_needs_only_one_round_trip_after_a_hand_over)
 {
-    struct crowd *crowd = begin();
-    hand_over(crowd);
-    crowd->meddled = true;
-    ghost_run(crowd->world, SCRIPT_TEXT(BREAK), "k", "", "");
+    static const dlock_options cases[] = {{.wait_ms = 3 * LATENCY}, {.expiry_ms = 4 * LATENCY}};
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct crowd *crowd = begin();
+        hand_over(crowd);
+        crowd->meddled = true;
+        ghost_run(crowd->world, SCRIPT_TEXT(BREAK), "k", "", "");
 
-    struct call *call = crowd_acquire(crowd, 0, "k", &(dlock_options){.wait_ms = 3 * LATENCY});
-    crowd_finish(crowd, call);
-    assert_yes(call->answer, &call->lock);
-    end(crowd);
+        struct call *call = crowd_acquire(crowd, 0, "k", &cases[i]);
+        crowd_finish(crowd, call);
+        assert_yes(call->answer, &call->lock);
+        end(crowd);
+    }
 }
 
 TEST(a_wait_is_sent_ahead_after_a_release_without_waiters)

@@ -472,22 +472,6 @@ TEST(a_single_attempt_waits_a_second_for_a_free_lock)
     }
 }
 
-/* A proxy delivers the ask of a broken connection after its undo. */
-TEST(a_late_ask_of_the_same_call_does_not_make_the_lock_busy)
-{
-    scene_on(&single);
-    crash(&single);
-    several_fault(0, FAULT_CLOSE_BEFORE, ASK);
-    struct call *call = ask_for(RIVAL, ONCE);
-    char owner[DLOCKI_OWNER_LENGTH + 1];
-    memcpy(owner, seen_next(ASK)->owner, sizeof owner);
-
-    assert_false(within(GRACE / 2, call));
-    ghost_run(on(0), "return redis.call('SET', KEYS[1], ARGV[1], 'PX', 30000)", "k", owner, "");
-    assert_succeeds(GRACE, call);
-    servers_end();
-}
-
 TEST(a_shorter_wait_names_the_restart)
 {
     scene_on(&single);
@@ -742,6 +726,100 @@ TEST(only_an_ask_with_an_age_may_be_told_of_a_restart)
     several_answer(0, ASK, "*1\r\n:7\r\n");
     struct call *call = ask_for(RIVAL, ONCE);
     assert_fails(SETTLE, call, DLOCK_PROTOCOL);
+    servers_end();
+}
+
+/* --------------------------------------------------------- asks that a proxy delivers too late */
+
+static char late_owner[DLOCKI_OWNER_LENGTH + 1];
+
+/* The call's first ask is held up, and its connection ends. */
+static struct call *ask_is_held_up(const dlock_options *options)
+{
+    several_fault(0, FAULT_CLOSE_BEFORE, ASK);
+    struct call *call = ask_for(RIVAL, options);
+    memcpy(late_owner, seen_next(ASK)->owner, sizeof late_owner);
+    return call;
+}
+
+static struct call *ask_is_held_up_after_crash(const dlock_options *options)
+{
+    scene_on(&single);
+    crash(&single);
+    struct call *call = ask_is_held_up(options);
+    run(PAUSE);
+    return call;
+}
+
+static void late_ask_arrives(void)
+{
+    run(GRACE / 4);
+    ghost_run(on(0), "return redis.call('SET', KEYS[1], ARGV[1], 'PX', 30000)", "k", late_owner,
+              "");
+}
+
+TEST(a_late_ask_does_not_make_the_lock_busy)
+{
+    struct call *call = ask_is_held_up_after_crash(ONCE);
+    late_ask_arrives();
+    assert_succeeds(GRACE, call);
+    servers_end();
+}
+
+TEST(a_late_ask_is_undone_for_the_next_call_too)
+{
+    struct call *first = ask_is_held_up_after_crash(WITH(.wait_ms = GRACE / 4));
+    assert_fails(GRACE / 4, first, DLOCK_UNREACHABLE);
+    struct call *next = ask_for(RIVAL, ONCE);
+    late_ask_arrives();
+    assert_succeeds(GRACE, next);
+    servers_end();
+}
+
+TEST(a_late_ask_is_undone_although_a_second_one_got_no_reply)
+{
+    scene_on(&single);
+    crash(&single);
+    struct call *call = ask_is_held_up(PATIENT);
+    several_fault(0, FAULT_CLOSE_AFTER, ASK);
+    run(GRACE / 2);
+    late_ask_arrives();
+    assert_succeeds(2 * GRACE, call);
+    servers_end();
+}
+
+TEST(a_late_ask_is_undone_although_its_call_has_ended)
+{
+    struct call *call = ask_is_held_up_after_crash(WITH(.wait_ms = GRACE / 4));
+    assert_fails(GRACE / 4, call, DLOCK_UNREACHABLE);
+    late_ask_arrives();
+    run(GRACE);
+    assert_string_equal(world_holder(on(0), "k"), "");
+    servers_end();
+}
+
+TEST(a_close_undoes_a_late_ask)
+{
+    struct call *call = ask_is_held_up_after_crash(WITH(.wait_ms = GRACE / 4));
+    assert_fails(GRACE / 4, call, DLOCK_UNREACHABLE);
+    late_ask_arrives();
+    dlock_close(the_crowd.factories[RIVAL]);
+    the_crowd.factories[RIVAL] = NULL;
+    assert_string_equal(world_holder(on(0), "k"), "");
+    servers_end();
+}
+
+TEST(no_undo_is_repeated_without_a_restart)
+{
+    scene_on(&single);
+    run(5 * SECOND);
+    struct call *call = ask_is_held_up(PATIENT);
+    assert_succeeds(SECOND, call);
+
+    const int releases = seen_count(RELEASE);
+    run(5 * SECOND);
+    works_again(the_crowd.factories[RIVAL], "other");
+    assert_int_equal(seen_count(RELEASE), releases + 1);
     servers_end();
 }
 
