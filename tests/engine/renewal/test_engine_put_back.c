@@ -751,17 +751,16 @@ static struct call *ask_is_held_up_after_crash(const dlock_options *options)
     return call;
 }
 
-static void late_ask_arrives(void)
+static void late_ask_arrives(struct world *server)
 {
     run(GRACE / 4);
-    ghost_run(on(0), "return redis.call('SET', KEYS[1], ARGV[1], 'PX', 30000)", "k", late_owner,
-              "");
+    model_set(server, server->database, "k", 1, late_owner, 30000);
 }
 
 TEST(a_late_ask_does_not_make_the_lock_busy)
 {
     struct call *call = ask_is_held_up_after_crash(ONCE);
-    late_ask_arrives();
+    late_ask_arrives(on(0));
     assert_succeeds(GRACE, call);
     servers_end();
 }
@@ -771,7 +770,7 @@ TEST(a_late_ask_is_undone_for_the_next_call_too)
     struct call *first = ask_is_held_up_after_crash(WITH(.wait_ms = GRACE / 4));
     assert_fails(GRACE / 4, first, DLOCK_UNREACHABLE);
     struct call *next = ask_for(RIVAL, ONCE);
-    late_ask_arrives();
+    late_ask_arrives(on(0));
     assert_succeeds(GRACE, next);
     servers_end();
 }
@@ -783,7 +782,7 @@ TEST(a_late_ask_is_undone_although_a_second_one_got_no_reply)
     struct call *call = ask_is_held_up(PATIENT);
     several_fault(0, FAULT_CLOSE_AFTER, ASK);
     run(GRACE / 2);
-    late_ask_arrives();
+    late_ask_arrives(on(0));
     assert_succeeds(2 * GRACE, call);
     servers_end();
 }
@@ -792,9 +791,46 @@ TEST(a_late_ask_is_undone_although_its_call_has_ended)
 {
     struct call *call = ask_is_held_up_after_crash(WITH(.wait_ms = GRACE / 4));
     assert_fails(GRACE / 4, call, DLOCK_UNREACHABLE);
-    late_ask_arrives();
+    late_ask_arrives(on(0));
     run(GRACE);
     assert_string_equal(world_holder(on(0), "k"), "");
+    servers_end();
+}
+
+/* A waiter keeps its place by sending its next ask ahead of the undo. */
+TEST(a_late_ask_of_a_waiter_is_undone)
+{
+    (void)holder_on(&single, PLAIN);
+    struct call *waiter = ask_for(RIVAL, PATIENT);
+    run(SECOND);
+    the_crowd.stopped[HOLDER] = true;
+    several_fault(0, FAULT_DEAF, ASK);
+    memcpy(late_owner, seen_next(ASK)->owner, sizeof late_owner);
+
+    the_crowd.stopped[RIVAL] = true;
+    strike("y");
+    release(newcomer_takes(ONCE));   /* loads the scripts */
+    the_crowd.stopped[RIVAL] = false;
+
+    run(GRACE / 2);
+    late_ask_arrives(on(0));
+    assert_succeeds(2 * GRACE, waiter);
+    servers_end();
+}
+
+TEST(a_late_ask_is_undone_while_calls_go_to_another_master)
+{
+    scene_on(&masters);
+    strike(masters.returns);
+    several_fault(HOME, FAULT_CLOSE_BEFORE, ASK);
+    struct call *call = ask_for(RIVAL, WITH(.wait_ms = GRACE / 2));
+    memcpy(late_owner, seen_next(ASK)->owner, sizeof late_owner);
+    assert_fails(GRACE / 2, call, DLOCK_UNREACHABLE);
+
+    works_again(the_crowd.factories[RIVAL], "b");
+    late_ask_arrives(on(HOME));
+    run(GRACE);
+    assert_string_equal(world_holder(on(HOME), "k"), "");
     servers_end();
 }
 
@@ -802,7 +838,7 @@ TEST(a_close_undoes_a_late_ask)
 {
     struct call *call = ask_is_held_up_after_crash(WITH(.wait_ms = GRACE / 4));
     assert_fails(GRACE / 4, call, DLOCK_UNREACHABLE);
-    late_ask_arrives();
+    late_ask_arrives(on(0));
     dlock_close(the_crowd.factories[RIVAL]);
     the_crowd.factories[RIVAL] = NULL;
     assert_string_equal(world_holder(on(0), "k"), "");
