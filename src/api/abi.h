@@ -7,7 +7,7 @@
  * SONAME. An incompatible change raises the number, and the release then raises the version: see
  * docs/contributing/testing.md. */
 #define DLOCKI_SONAME_NUMBER 1
-#define DLOCKI_SONAME_SINCE 10500
+#define DLOCKI_SONAME_SINCE 20000
 
 static bool dlocki_say_versions(dlock_error *error, int header, int own, const char *advice)
 {
