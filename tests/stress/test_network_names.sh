@@ -49,7 +49,7 @@ resolves_to() { is "$(getent ahostsv4 $name | awk 'NR == 1 { print $1 }')" "$1";
 start_resolver() {
     echo "$first_address $name" >"$work/hosts"
     dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/test/ \
-        --listen-address=127.0.0.1 --bind-interfaces --addn-hosts="$work/hosts" \
+        --listen-address=127.0.0.1 --bind-interfaces --addn-hosts="$work/hosts" --log-queries \
         >"$work/dnsmasq.log" 2>&1 &
     resolver=$!
     children="$children $resolver"
@@ -93,9 +93,9 @@ save_and_stop() {
     children=$(echo "$children " | sed "s/ $2 / /")
 }
 
-is_unwritten() { ask "$1" info persistence | grep -q '^rdb_changes_since_last_save:0'; }
 is_in_sync() { ask "$1" info replication | grep -q '^master_link_status:up'; }
 has_no_clients() { clients=$(ask "$1" client list) && ! echo "$clients" | grep -q ' addr=[0-9]'; }
+has_had_no_clients() { ! grep -q 'Accepted [0-9]' "$work/$1.log"; }
 has_waiter() {
     "$dlock" -u "unix://$work/$1.sock" --json status job | grep -q '"queue": .*"alive": true'
 }
@@ -156,19 +156,18 @@ require 'the standby waits' until_true 30 has_waiter first
 
 require 'replaced: the name vanishes' point_name_at ''
 save_and_stop first "$first"
-require 'replaced: a stranger has the old address' serve stranger $first_address
+require 'replaced: a stranger has the old address' serve stranger $first_address --loglevel verbose
 require 'replaced: the second server has the data' \
     serve second $second_address --dbfilename locks.rdb
 
-require 'replaced: the holder tries to renew at the old address' \
-    until_true 30 has_heard stranger holder
+has_looked_up() { [ "$(grep -c "query.A. $name" "$work/dnsmasq.log")" -ge "$1" ]; }
+lookups=$(grep -c "query.A. $name" "$work/dnsmasq.log")
+require 'replaced: the clients look the name up again' until_true 30 has_looked_up $((lookups + 6))
 require 'replaced: the name is back' point_name_at $second_address
-check 'replaced: nothing is written to the stranger' is_unwritten stranger
 require 'replaced: the standby has not begun' only_holder_works
 
 require 'replaced: the holder renews on the second server' until_true 30 has_heard second holder
 check 'replaced: the standby waits on the second server' until_true 30 has_waiter second
-check 'replaced: both clients leave the stranger' until_true 30 has_no_clients stranger
 require 'replaced: the holder keeps its lock' only_holder_works
 
 # ------------------------------------------------- the name moves, and the old server stays up
@@ -191,6 +190,6 @@ check 'the third server has granted it' has_heard third standby
 check 'the standby ends with status 0' stop_client standby "$standby"
 check 'the jobs ran one after the other' \
     jobs_are 'holder begins,holder ends,standby begins,standby ends'
-check 'nothing was ever written to the stranger' is_unwritten stranger
+check 'no client has ever connected to the stranger' has_had_no_clients stranger
 
 summarize

@@ -8,7 +8,7 @@
 #include "net/link_state.h"
 #include "net/dns/addresses.h"
 #include "net/flights.h"
-#include "net/dns/trust.h"
+#include "net/admit.h"
 
 enum dlocki_finding {
     DLOCKI_FOUND_NOTHING,      /* no master that we can use                             */

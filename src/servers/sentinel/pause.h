@@ -10,25 +10,13 @@
 #include "servers/peer.h"
 #include "servers/sentinel/votes.h"
 
-/* Does an unconfirmed sentinel name another master than ours? It may be of another set. Or it may
- * be the first to know of a failover, and then the others soon say the same. */
-static bool dlocki_sentinel_dissents(const dlocki_sentinel *sentinel)
-{
-    const dlocki_place *ours = &sentinel->link.node->place;
-    return dlocki_is_hearsay(sentinel) && !sentinel->is_void && ours->host[0] != 0 &&
-           !dlocki_is_place(&sentinel->master, ours);
-}
-
-/* The pause lasts while any sentinel warns, has just dissented, or is awaited. */
+/* The pause lasts while any sentinel warns, or is awaited. */
 static void dlocki_pause_update(dlocki_node *node)
 {
     int64_t now = node->factory->now;
     int64_t warned_until = now;
     DLOCKI_EACH_SENTINEL (each, node) {
         warned_until = dlocki_most(warned_until, each->warns_until);
-        if (dlocki_sentinel_dissents(each)) {
-            warned_until = dlocki_most(warned_until, each->dissents_until);
-        }
     }
 
     dlocki_pause_set(&node->pause, now, warned_until, node->sentinels->are_awaited);

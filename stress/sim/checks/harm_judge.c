@@ -3,10 +3,7 @@
  * lock is gone. And a slow login is no reason to skip an address.
  *
  * The other rules excuse a client that cannot make a new connection. These do not, if the client
- * needs one only because it has itself closed a connection that worked.
- *
- * The library has a known limit: a foreign sentinel at a remembered address pauses all writes once.
- * A short lease that ends in that pause is counted, and breaks the rule only with --strict. */
+ * needs one only because it has itself closed a connection that worked. */
 #include "stress/sim/world/cluster.h"
 #include "stress/sim/world/fleet.h"
 #include "stress/sim/world/kernel.h"
@@ -20,7 +17,6 @@ enum {
     RECOVERS_US = 1000000, /* the longest pause after a failure                       */
     TIMEOUT_US = DLOCK_DEFAULT_COMMAND_TIMEOUT_MS * 980, /* clocks drift              */
     ROOM_US = 200000,      /* a call with less of its lease left may run out of time  */
-    DISSENT_US = 2300000,  /* that pause, with the way of the vote and of a renewal   */
     LATE_ANSWERS = 2       /* one is collected and scouted, and the next one is begun */
 };
 
@@ -267,13 +263,6 @@ static bool is_kept(const struct world *world, const struct hand *hand)
     return !hand->struck || world->quorum.need > 0; /* quorum_can_renew asks for each server */
 }
 
-static bool is_lost_by_dissent(const struct world *world, const struct hand *hand)
-{
-    int64_t dissent_at = hand->client->knowledge.dissent_at;
-    return dissent_at > 0 && world->now < dissent_at + slewed_most(world, DISSENT_US) &&
-           hand->options.expiry_ms < SURVIVES_MS;
-}
-
 void judge_harm_loss(struct world *world, const struct hand *hand)
 {
     const dlock_options *options = &hand->options;
@@ -283,13 +272,7 @@ void judge_harm_loss(struct world *world, const struct hand *hand)
                       world->now >= hand->known_at + slewed_least(world, options->max_hold_ms * MS);
     bool renews = hand->doing == HOLDING && hand->renews && !is_overdue;
     int64_t since = most(hand->known_at, world->now - options->expiry_ms * MS);
-    if (!renews || !is_kept(world, hand) || !is_connected(world, hand, since)) {
-        return;
-    }
-
-    if (is_lost_by_dissent(world, hand) && !world->is_strict) {
-        world->counts->harm.paused_losses++;
-    } else {
+    if (renews && is_kept(world, hand) && is_connected(world, hand, since)) {
         find(world, "client %d.%d lost its lock, although its connection to the master worked",
              hand->client->number, hand->number);
     }

@@ -47,7 +47,6 @@ struct harm_counts {
     uint64_t replica_asks; /* extends and releases of valid locks at an empty replica        */
     uint64_t slow_logins;  /* of command connections                                         */
     uint64_t scouts;
-    uint64_t paused_losses; /* the known limit in harm_judge.c */
 };
 
 /* --- wrong_answers.c */

@@ -90,7 +90,6 @@ struct knowledge {
     int64_t moved_at;       /* it last dialled a name that rotates or moved */
     int64_t slow_lookup_at; /* its last slow lookup ends then; 0 = none has  */
     int64_t misled_until;   /* an address that is of no use may hold it up  */
-    int64_t dissent_at;     /* a foreign sentinel last began to vote; 0 = never */
     bool was_misdirected;   /* it has sent a command to a wrong answer's address */
     int64_t busy_at;        /* it last had a call or a lock                 */
     bool was_busy;          /* after its last turn                          */
@@ -115,7 +114,6 @@ struct route {
     bool is_replica;        /* and the squatter is an empty replica                        */
     bool has_worked;        /* a master has executed an acquire, or extended a lock        */
     bool has_lock_commands; /* the client has sent one                                     */
-    bool has_dissented;     /* a foreign sentinel has voted on it                          */
     bool logs_in_slowly;
     bool follows_failure;   /* a moment ago the client dialled an address that is no use   */
     bool is_outdated;       /* a lookup that was under way at the dial lacks the address   */

@@ -42,12 +42,6 @@ static void reply_as_stranger(struct world *world, struct socket *socket, const 
         net_reply(world, socket, reply->bytes, reply->length);
     }
     model_close(model);
-
-    bool votes = socket->server >= SENTINEL && word_is(request, 1, "GET-MASTER-ADDR-BY-NAME");
-    if (votes && !socket->route.has_dissented) {
-        socket->route.has_dissented = true;
-        world->clients[socket->client].knowledge.dissent_at = world->now;
-    }
 }
 
 static bool is_about_subscriptions(const struct request *request)

@@ -87,33 +87,6 @@ static bool gets_an_error(struct world *world, bool excuse)
     return is_blamed_for_a_loss(world);
 }
 
-/* A lease of this length ends this long after a foreign sentinel's vote. */
-static bool loses_in_a_dissent(struct world *world, int64_t expiry_ms, int64_t after_us)
-{
-    (void)hold(world);
-    world->clients[0].hands[0].options.expiry_ms = expiry_ms;
-    world->clients[0].knowledge.dissent_at = world->now + 5 * SECOND - after_us;
-    return is_blamed_for_a_loss(world);
-}
-
-static bool has_a_short_lease(struct world *world, bool excuse)
-{
-    world->is_strict = false;
-    return loses_in_a_dissent(world, SURVIVES_MS - excuse, 2 * SECOND);
-}
-
-static bool is_still_paused(struct world *world, bool excuse)
-{
-    world->is_strict = false;
-    return loses_in_a_dissent(world, 3000, excuse ? 2 * SECOND : 2500 * MS);
-}
-
-static bool meets_the_known_limit(struct world *world, bool excuse)
-{
-    world->is_strict = !excuse;
-    return loses_in_a_dissent(world, 3000, 2 * SECOND);
-}
-
 static bool fails_to_extend(struct world *world, bool excuse)
 {
     struct hand *hand = &world->clients[0].hands[0];
@@ -343,9 +316,6 @@ const struct trial harm_trials[] = {
     {is_hindered_as_a_holder, "the fault that costs it a lock hits open connections too"},
     {has_a_dead_connection, "the dead connection that costs it a lock is not a scout"},
     {gets_an_error, "the error before it loses a lock asks for more than the script"},
-    {has_a_short_lease, "the lease that a foreign sentinel costs it is shorter than 4 s"},
-    {is_still_paused, "the lease that a foreign sentinel costs it ends in the pause"},
-    {meets_the_known_limit, "the run in which a foreign sentinel costs it a lock is not strict"},
     {fails_to_extend, "the lease that it cannot extend on a working connection is about to end"},
     {releases_at_a_replica, "the lock that a replica does not know has expired"},
     {delays_at_a_replica, "the delay of its release at a replica is over when it loses the lock"},

@@ -202,28 +202,4 @@ TEST(a_cluster_acquires_after_the_move_of_a_node)
     }
 }
 
-/* There, only a connection to a remembered address moves. */
-TEST(without_threads_a_move_costs_no_lookup_that_blocks)
-{
-    pods_build(2, 1);
-    world_switches(on(OLD))->no_info = true;
-    dlock_factory *factory = dns_join_without_threads("redis://db");
-    warm_up();
-    dns.fails = true;
-    several_cut(OLD, ANY_SIDE);
-    run(SETTLE);
-    (void)locks_nowhere();
-
-    dns.fails = false;
-    name_moves(OLD, NEW);
-    run(2000);
-    (void)dlock_inspect(factory, "k", 0, NULL, NULL);
-    assert_true(factory->node.link.connection.is_tentative);
-
-    dns.takes_ms = HANGS;
-    world_sleep(&the_world, IDLE);
-    assert_in_range(pair_ms(factory, "k"), 0, SETTLE);
-    pods_end();
-}
-
 #endif /* NAMES_BRIEF_MOVES */

@@ -155,6 +155,20 @@ TEST(a_long_attempt_acquires_nothing_at_an_address_of_an_old_answer)
     pods_end();
 }
 
+/* The handshake takes longer than an answer counts, but it is not begun again. */
+TEST(a_slow_handshake_goes_on_after_a_new_lookup)
+{
+    pods_build(1, 1);
+    dlock_factory *factory = with_fake_tls(dns_join("redis://db"));
+    factory->connect_timeout_ms = MISSING;
+    server_stalls(DLOCKI_ANSWER_MS + 1000);
+
+    locks_within(DLOCKI_ANSWER_MS + 1000 + PAUSE, ONCE);
+    assert_int_equal(the_world.resolves, 2);
+    assert_int_equal(the_tls.handshakes, 1);
+    pods_end();
+}
+
 /* Its second address is dialled when the answer is old. */
 TEST(a_long_attempt_keeps_to_its_timeout)
 {

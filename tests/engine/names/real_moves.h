@@ -83,7 +83,7 @@ TEST(a_handshake_that_no_call_has_driven_does_not_time_out)
     dlock_lock lock = DLOCK_INIT;
     assert_yes(dlock_acquire(factory, &lock, "k", NULL), &lock);
     (void)dlock_release(&lock);
-    assert_null(factory->parking);
+    assert_false(factory->node.scout->met_silence);
     pods_end();
 }
 
@@ -228,7 +228,7 @@ TEST(an_old_finding_needs_a_lookup)
         world_sleep(&the_world, 2000);
         locks_at(THIRD);
         assert_int_equal(acquires_at(NEW), 0);
-        assert_int_equal(server_at(NEW)->connects, 1);   /* only the scout's */
+        assert_int_equal(server_at(NEW)->connects, !is_slow);   /* only the scout's */
         pods_end();
     }
 }

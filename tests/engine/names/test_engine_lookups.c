@@ -35,12 +35,10 @@ static struct crowd *begin(const char *url)
     return crowd;
 }
 
-/* The factory has found the name before, and has no command connection now. With INFO it knows the
- * server's run id. */
-static struct crowd *begin_known(const char *url, bool has_info)
+/* The factory has found the name before, and has no command connection now. */
+static struct crowd *begin_known(const char *url)
 {
     struct crowd *crowd = begin(url);
-    world_switches(crowd->world)->no_info = !has_info;
     crowd_release(crowd_take(crowd, 0, "j", &once));
     crowd_run(crowd, 2000);
     world_cut_commands(crowd->world);
@@ -111,108 +109,22 @@ TEST(an_answer_that_lay_unread_is_not_fresh)
     end(crowd);
 }
 
-/* Without INFO nothing would confirm the last address, so the lock is acquired beforehand. */
-TEST(both_links_use_the_last_address)
-{
-    static const dlock_options renewed = {.expiry_ms = 1000, .auto_renew = true};
-    for (int way = 0; way < 4; way++) {
-        bool slow = way % 2;
-        bool has_info = way < 2;
-        struct crowd *crowd = begin_known("redis://db", has_info);
-        struct call *call = has_info ? NULL : crowd_take(crowd, 0, "k", &renewed);
-        dns.fails = true;
-        dns.takes_ms = slow ? HANGS : 0;
-        if (has_info) {
-            call = crowd_take(crowd, 0, "k", &renewed);
-        }
-
-        for (int i = 0; i < 3; i++) {
-            world_cut(crowd->world, ANY_SIDE, NULL);
-            crowd_run(crowd, 2000);
-            assert_true(dlock_is_acquired(&call->lock));
-            assert_int_not_equal(crowd->factories[0]->node.subscription, 0);
-            assert_int_equal(dns.running, slow);
-        }
-        end(crowd);
-    }
-}
-
-TEST(the_last_address_is_tried_again_while_the_lookup_hangs)
-{
-    for (int has_info = 0; has_info < 2; has_info++) {
-        struct crowd *crowd = begin_known("redis://db", has_info);
-        dns.fails = true;
-        the_world.addresses[OLD].now_errno = ECONNREFUSED;
-        attempt_fails(crowd, "refuses connections. The lookup of its name failed, so its last");
-        dns.takes_ms = HANGS;
-        attempt_fails(crowd, "too slow");
-        assert_in_range(the_world.connects, 3, 12);
-
-        the_world.addresses[OLD].now_errno = 0;
-        if (has_info) {
-            crowd_take(crowd, 0, "k", &once);
-        } else {
-            attempt_fails(crowd, "its last address may be another server's");
-        }
-        end(crowd);
-    }
-}
-
-/* The old address refuses, is silent, or leads to a replica. */
 TEST(one_attempt_follows_a_slow_name_that_has_moved)
 {
-    for (int i = 0; i < 4; i++) {
-        struct crowd *crowd = begin_known("redis://db", true);
-        struct fake_address *old = &the_world.addresses[OLD];
-        name_moves();
-        dns.takes_ms = 2200;
-        old->now_errno = i == 0 ? ECONNREFUSED : 0;
-        old->delay_ms = i == 1 ? DLOCKI_NEVER : 0;
-        if (i >= 2) {
-            old->model = model_open(the_world.lua, server_deliver, &the_world);
-            model_switches(old->model)->read_only = true;
-        }
-        if (i == 3) {
-            ghost_hold(crowd->world, "held", 10000);
-            assert_true(dlock_inspect(crowd->factories[0], "held", 0, NULL, NULL));
-            crowd_run(crowd, 10000);
-        }
-        crowd_take(crowd, 0, "k", &once);
-        assert_int_equal(the_world.addresses[NEW].connects, 1);
-        end(crowd);
-    }
-}
-
-TEST(a_late_answer_ends_only_a_connection_that_it_contradicts)
-{
-    for (int way = 0; way < 4; way++) {
-        bool moves = way % 2;
-        bool has_info = way < 2;
-        struct crowd *crowd = begin_known("redis://db", has_info);
-        if (moves) {
-            name_moves();
-        }
-        int64_t answered_at = the_world.now + 3000;
-        dns.takes_ms = 3000;
-        if (has_info) {
-            crowd_take(crowd, 0, "j", &once);
-        } else {
-            attempt_fails(crowd, "its last address may be another server's");
-        }
-
-        crowd_run(crowd, answered_at + 100 - the_world.now);
-        crowd_take(crowd, 0, "k", &once);
-        assert_int_equal(the_world.addresses[OLD].connects, 2);
-        assert_int_equal(the_world.addresses[NEW].connects, moves);
-        end(crowd);
-    }
+    struct crowd *crowd = begin_known("redis://db");
+    name_moves();
+    dns.takes_ms = 2200;
+    crowd_take(crowd, 0, "k", &once);
+    assert_int_equal(the_world.addresses[OLD].connects, 1);
+    assert_int_equal(the_world.addresses[NEW].connects, 1);
+    end(crowd);
 }
 
 /* More masters than the factory has room for, so that the room of "db" is reused. */
 TEST(a_name_never_gets_the_address_of_another)
 {
     static char host[] = "a";
-    struct crowd *crowd = begin_known("redis+sentinel://s0,s1/led", true);
+    struct crowd *crowd = begin_known("redis+sentinel://s0,s1/led");
     for (int i = 1; i < 26; i++) {
         host[0]++;
         masters[0] = masters[1] = (struct model_master){"led", host, 6379, i};
@@ -245,11 +157,11 @@ TEST(a_dead_master_with_a_slow_name_is_left)
     static const dlock_options waits = {.wait_ms = 4000};
     for (int known = 0; known < 2; known++) {
         const char *url = "redis+sentinel://s0,s1/led";
-        struct crowd *crowd = known ? begin_known(url, true) : begin(url);
+        struct crowd *crowd = known ? begin_known(url) : begin(url);
         dns.name = "db";
         dns.takes_ms = HANGS;
         the_world.addresses[OLD].now_errno = ECONNREFUSED;
-        struct call *call = crowd_acquire(crowd, 0, "k", known ? &once : &waits);
+        struct call *call = crowd_acquire(crowd, 0, "k", &waits);
         crowd_run(crowd, 100);
         masters[0] = masters[1] = (struct model_master){"led", "spare", 6379, 1};
         crowd_finish(crowd, call);

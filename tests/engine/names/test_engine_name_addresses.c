@@ -162,8 +162,8 @@ TEST(a_master_is_checked_although_its_only_voter_has_gone)
     pods_end();
 }
 
-/* The same, but a sentinel of another set gets the voter's address. */
-TEST(a_master_is_checked_although_its_only_voter_was_replaced)
+/* The same, but the voter's connection ends while lookups fail. */
+TEST(a_master_is_checked_although_its_only_voter_has_failed)
 {
     sentinels_build(1, "all");
     forbid_epochs();
@@ -175,10 +175,6 @@ TEST(a_master_is_checked_although_its_only_voter_was_replaced)
 
     dns.fails = true;
     several_kill(S3);
-    several_start(S3);
-    world_switches(on(S3))->no_epoch = false;
-    sentinel_names(S3, FOREIGN, 7);
-
     crowd_finish(&the_crowd, call);
     assert_int_equal(acquires_at(MASTER), 0);
     pods_end();
@@ -221,25 +217,6 @@ TEST(a_silent_address_that_has_left_the_name_is_not_counted)
     crowd_run(&the_crowd, 400);
     assert_int_equal(the_crowd.factories[0]->node.sentinels->count, 3);
     assert_string_equal(the_crowd.factories[0]->node.place.host, server_at(PROMOTED)->name);
-    pods_end();
-}
-
-/* Lookups fail and the master is dead, so nothing confirms the new process at the old address. */
-TEST(a_new_sentinel_that_announces_the_end_of_our_master_is_believed)
-{
-    sentinels_build(1, "all");
-    dns_join(ONE_NAME);
-    struct call *holder = holder_in(0, RENEWED);
-
-    dns.fails = true;
-    server_at(MASTER)->now_errno = ECONNREFUSED;
-    world_switches(on(S3))->run_id = "ffffffffffffffffffffffffffffffffffffffff";
-    world_cut(&the_world, ANY_SIDE, NULL);
-    crowd_run(&the_crowd, PAUSE);
-
-    sentinel_announces(S3);
-    crowd_run(&the_crowd, LEASE);
-    assert_true(dlock_is_acquired(&holder->lock));
     pods_end();
 }
 

@@ -264,8 +264,9 @@ TEST(a_holder_looks_its_name_up_every_five_seconds)
 {
     for (int fails = 0; fails < 2; fails++) {
         begin();
-        dns.fails = fails;
         holder_in(0, &(dlock_options){.expiry_ms = AGES, .auto_renew = true});
+        run(SETTLE);
+        dns.fails = fails;
         int resolves = the_world.resolves;
         int waits = the_world.waits;
 
@@ -276,7 +277,7 @@ TEST(a_holder_looks_its_name_up_every_five_seconds)
     }
 }
 
-TEST(an_unconfirmed_connection_causes_no_busy_loop)
+TEST(a_failed_lookup_causes_no_busy_loop)
 {
     begin();
     dns.fails = true;
@@ -288,12 +289,12 @@ TEST(an_unconfirmed_connection_causes_no_busy_loop)
     run(10000);
     assert_in_range(the_world.resolves, 10, 60);
     assert_in_range(the_world.waits - waits, 0, 400);
-    assert_in_range(the_world.connects, 2, 4);
+    assert_int_equal(the_world.connects, 1);
     pods_end();
 }
 
 /* The lookups fail, are slow, or hang. */
-TEST(no_acquire_on_a_confirmed_connection_waits_for_a_lookup)
+TEST(no_acquire_on_an_open_connection_waits_for_a_lookup)
 {
     static const int64_t takes_ms[] = {0, 3000, HANGS};
     for (size_t i = 0; i < COUNT(takes_ms); i++) {

@@ -135,7 +135,7 @@ TEST(a_loop_runs_during_a_lookup_which_leaves_no_thread, LIVE_CLOSED)
     await_threads(during - 1);
 }
 
-TEST(the_renewer_reconnects_while_a_lookup_hangs, LIVE_CLOSED)
+TEST(the_renewer_reconnects_when_a_slow_lookup_ends, LIVE_CLOSED)
 {
     static const dlock_options renewed = {.auto_renew = true};
     struct live *live = begin(state, "db.test");
@@ -145,14 +145,15 @@ TEST(the_renewer_reconnects_while_a_lookup_hangs, LIVE_CLOSED)
     }
     hangs = 1;
     server_restart(&live->server, true, NULL);
+    await(&lookups, 3);
+    pause_ms(2 * DLOCKI_LOOKUP_SLOW_MS);
+    assert_int_equal(stats_of(live->factory).connects, 2);
+
+    hangs = 0;
     while (stats_of(live->factory).connects < 3) {
         pause_ms(1);
     }
     assert_yes(dlock_extend(&lock, 0), &lock);
-    await(&lookups, 3);
-    int during = threads();
-    hangs = 0;
-    await_threads(during - 1);
 }
 
 static int closes(void *factory)
