@@ -2,47 +2,27 @@
 # For tools/mutants.sh, which reads it with ".": runs tests with one mutant, and gives the verdict.
 # A target is a whole suite, or one test as SUITE:TEST.
 #
-# In unit and engine tests, a loop is caught by a limit on processor time, and a deadlock when no
-# thread has woken for five seconds. In other suites, a test that takes far longer than usual has
-# caught the mutant.
+# In unit and engine tests, a loop is caught by a limit on processor time, so the verdict does not
+# depend on the machine's load. In other suites, a test that takes far longer than usual has caught
+# the mutant.
 # shellcheck disable=SC2154 # mutants.sh sets `work` and the options
-
-# Waits until the program has ended, or until all its threads have slept for five seconds without
-# waking. A starved program is runnable instead, so a busy machine cannot look like a deadlock.
-watch_for_deadlock() {
-    for pause in 0.01 0.02 0.04 0.08 0.15 0.3 0.4; do
-        sleep $pause
-        kill -0 "$program" 2>/dev/null || return 0
-    done
-    wakings=
-    while sleep 1 && kill -0 "$program" 2>/dev/null; do
-        earlier=$wakings
-        wakings=$(grep -sE '^(State|PPid|voluntary_ctxt_switches):' /proc/[0-9]*/task/*/status |
-            awk -v root="$program" -f "$here/tools/mutants/asleep.awk")
-        [ "$wakings" ] && [ "$wakings" = "$earlier" ] || slept=0
-        [ $((slept += 1)) -le 5 ] || { deadlock=yes && kill "$program" && return; }
-    done
-}
 
 # run DIRECTORY TARGET NUMBER SECONDS CPU_SECONDS: runs it with the planted mutant of this number.
 # Sets `status`, and writes the output to $log. A steady suite may take any time if it is starved,
 # so its time limit is only a last resort.
 run() {
     steady=
-    deadlock=
-    ! is_steady "${2%%:*}" || { steady=yes && set -- "$1" "$2" "$3" 1800 "$5"; }
+    ! is_steady "${2%%:*}" || { steady=yes && set -- "$1" "$2" "$3" 600 "$5"; }
     (
         cd "$1" || exit 1
         # The first failing test ends the suite.
         export CMOCKA_TEST_ABORT=1 DLOCK_MUTANT="$3"
         case $2 in *:*) export DLOCK_TEST="${2#*:}" ;; esac
-        [ -z "$steady" ] || export DLOCK_TEST_NO_WATCHDOG=1
         # shellcheck disable=SC3045 # every shell of Linux has it
         ulimit -c 0 && ulimit -S -t "$5"
         exec timeout -k 5 "$(stretched "$4")" "out/${2%%:*}" >"$log" 2>&1 </dev/null
     ) &
     program=$!
-    [ -z "$steady" ] || watch_for_deadlock 2>/dev/null
     wait "$program" 2>/dev/null
     status=$?
     program=
@@ -51,13 +31,12 @@ run() {
 
 # 124 and 137 come from `timeout`, and 142 from a suite's watchdog.
 timed_out() {
-    case $deadlock$status in 124 | 137 | 142) ;; *) return 1 ;; esac
+    case $status in 124 | 137 | 142) ;; *) return 1 ;; esac
 }
 
 # Prints the name of the test that failed in the last run, or that was running when it ended.
 failed_test() {
     awk '/^\[  FAILED  \] [a-z]/ { name = $4; exit }
-        /^not ok - / { name = substr($0, 10); exit }
         /^\[ RUN +\] / { name = $4 }
         END { print name }' "$log"
 }
@@ -65,9 +44,7 @@ failed_test() {
 # Prints how the last run failed, in a few words.
 describe_failure() {
     what=$(failed_test)
-    if [ "$deadlock" ]; then
-        echo "${what:+$what: }deadlock"
-    elif timed_out; then
+    if timed_out; then
         echo "${what:+$what: }not finished in time"
     elif [ "$status" -eq 152 ]; then
         echo "${what:+$what: }too much processor time"
@@ -78,28 +55,15 @@ describe_failure() {
 
 # --- without a mutant
 
-place_base() { place "$work/$1" && sh "$work/$1/tools/header.sh"; }
-
 build_planted() { build "$work/planted" "$1" >&2; }
 
-# prepare SUITE: builds it once, and sets `tree` to the directory where it runs without a mutant.
+# prepare SUITE: builds it once, in the planted copy.
 prepare() {
-    tree=$work/planted
     case $1 in
     sentinels | sim_*) set -- sim ;;
     esac
-    if is_script "$1"; then
-        tree=$work/base
-        once place_base base || return
-        # The command's suites share one program, which only one worker may build.
-        ! is_command "$1" || once build_base command || return
-        once build_base "$1"
-    else
-        once build_planted "$1"
-    fi
+    once build_planted "$1"
 }
-
-build_base() { build "$work/base" "$1" >&2; }
 
 # Reads the output of `times` before and after a run, and prints the limit for a mutant that spins.
 cpu_limit() {
@@ -116,7 +80,7 @@ control() {
         for _ in 1 2 3; do
             started=$(date +%s)
             times >"$log.times"
-            run "$tree" "$1" 0 600 unlimited || continue
+            run "$work/planted" "$1" 0 600 unlimited || continue
             times >>"$log.times"
             case $1 in *:*) least=1 ;; *) least=3 ;; esac
             echo $((10 + 4 * ($(date +%s) - started))) "$(cpu_limit $least <"$log.times")" \
@@ -137,7 +101,6 @@ control() {
 place_mutant() {
     [ ! -d "$tree" ] || return 0
     place "$tree" && read_lists "$tree" apply "$name" || return
-    [ "${path%%/*}" != cli ] || { once place_base base && cp "$work/base/dlock.h" "$tree"; return; }
     sh "$tree/tools/header.sh" || return
     [ "${path%%/*}" = scripts ] || return 0
     sh "$tree/tools/header.sh" --scripts "$tree/out" && luac5.1 -p "$tree"/out/*.lua
@@ -146,7 +109,7 @@ place_mutant() {
 # build_mutant SUITE: sets `tree` to a directory where the suite has this mutant, or sets `fault`.
 build_mutant() {
     tree=$work/planted
-    [ "$number" -eq 0 ] || is_script "$1" || return 0
+    [ "$number" -eq 0 ] || return 0
     tree=$work/of/$name
     if ! place_mutant; then
         fault='the header or a script cannot be made'
@@ -186,23 +149,22 @@ order_suites() {
     done
 }
 
-# Runs whole suites. Sets `by` to those that catch the mutant, and `words` to the first failure.
+# Runs whole suites until one catches the mutant. Sets `by` to that suite, and `words` to its
+# failure.
 try_suites() {
     for suite in $order; do
-        [ -z "$quick" ] || is_quick "$suite" || continue
-        [ "${path%%/*}" != cli ] || is_command "$suite" || [ "$suite" = replay ] || continue
+        [ -z "$quick" ] || is_steady "$suite" || continue
         if catches "$suite"; then
-            [ "$by" ] || words=$(describe_failure)
-            by=$by${by:+,}$suite
-            [ "$all" ] || return
+            by=$suite
+            words=$(describe_failure)
         fi
-        [ -z "$fault" ] || return
+        [ -z "$by$fault" ] || return
     done
 }
 
 # After a whole suite has caught the mutant: stores the test, if it also does so when run alone.
 learn_test() {
-    target=$by:$(as_one_word "$(failed_test)")
+    target=$by:$(failed_test)
     if [ -z "${target#*:}" ] || ! tests_of "$by" >/dev/null || ! catches "$target"; then
         target=$by
     fi
@@ -216,7 +178,7 @@ judge() {
     stored=
     verdict=caught
     case $1 in
-    *:*) case " $suites " in *" ${1%%:*} "*) [ "$all" ] || stored=$1 ;; esac ;;
+    *:*) case " $suites " in *" ${1%%:*} "*) stored=$1 ;; esac ;;
     esac
     if [ "$stored" ] && catches "$stored"; then
         by=${stored%%:*}
@@ -245,10 +207,10 @@ mutate() {
     began=$(date +%s)
     judge "$@"
     [ "$keep" ] || [ ! -d "$work/of/$name" ] || rm -rf "${work:?}/of/$name"
-    echo "$name ${path%%/*} $verdict $by" >>"$work/results"
+    echo "$name ${path%%/*} $verdict" >>"$work/results"
     if [ "$verdict" = caught ]; then
         [ -z "$quick" ] || [ "$learn" ] || return 0
-        words="$(echo "$by" | sed 's/,/, /g') ($words)"
+        words="$by ($words)"
     fi
     printf '%3d/%d %-35s %-32s %3d s  %s\n' "$(grep -vc ' - red$' "$work/results")" "$count" \
         "$path" "$name" $(($(date +%s) - began)) "$words"

@@ -10,8 +10,7 @@
 #                  value of dlocki_mutant that activates it. The place is the line in its list.
 #
 # A mutant names no file. Its text is searched for in all sources, so it stays valid when code
-# moves. Its file is the one with its first text. The lists in tests/mutants/cli/ apply only to
-# cli/, and the others in tests/mutants/ only to src/.
+# moves. Its file is the one with its first text.
 
 function complain(text) {
     print where ": " name ": " text | "cat >&2"
@@ -43,7 +42,6 @@ function as_pattern(text,    i, c, pattern) {
 # Returns the one source that has the text, or complains and returns "".
 function source_with(text,    file, at, found) {
     for (file in flat) {
-        if (substr(file, 1, length(scope)) != scope) continue
         if (text == "" || !(at = index(flat[file], text))) continue
         if (found != "" || index(substr(flat[file], at + 1), text)) {
             complain("found more than once in " (found == "" ? "" : found " and ") file ": " text)
@@ -51,7 +49,7 @@ function source_with(text,    file, at, found) {
         }
         found = file
     }
-    if (found == "") complain("not found in " (scope == "" ? "src/ or cli/" : scope) ": " text)
+    if (found == "") complain("not found in the sources: " text)
     return found
 }
 
@@ -168,7 +166,6 @@ BEGIN {
     finish()
     name = only == "" || index("," only ",", "," $1 ",") ? $1 : ""
     where = FILENAME ":" FNR
-    if (FILENAME ~ /^tests\/mutants\//) scope = FILENAME ~ /\/cli\// ? "cli/" : "src/"
     $1 = ""
     suites = $0
     old = new = rule = sign = home = broken = ""

@@ -28,8 +28,6 @@ function with_includes(file, suite,    line, text, included, count, quoted) {
 }
 
 function has_test(suite, test) {
-    # A script builds the names of its checks while it runs, so only a run can miss one.
-    if (main_of[suite] ~ /[.]sh$/) return test ~ /^[A-Za-z0-9_]+$/
     if (!(suite in text_of)) text_of[suite] = with_includes(main_of[suite], suite)
     return index(text_of[suite], "(" test ")") || index(text_of[suite], "(" test ",")
 }

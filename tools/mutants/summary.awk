@@ -1,9 +1,9 @@
 # Prints the summary of tools/mutants.sh, and fails unless every mutant was caught.
 #
-#     awk -v count=MUTANTS -v brief=yes -f tools/mutants/summary.awk RESULTS
+#     awk -v count=MUTANTS -f tools/mutants/summary.awk RESULTS
 #
-# RESULTS has lines "name folder verdict suite,suite...", and "suite - red" for a suite that fails
-# without a mutant. With brief, the counts for each suite are left out.
+# RESULTS has lines "name folder verdict", and "suite - red" for a suite that fails without a
+# mutant.
 
 BEGIN {
     heading["none"] = "not caught: "
@@ -16,20 +16,14 @@ $3 != "red" { listed[$2]++ }
 $3 == "caught" {
     passed++
     caught_in[$2]++
-    for (i = split($4, suites, ","); i > 0; i--) caught_by[suites[i]]++
 }
 $3 != "caught" { failures = failures heading[$3] $1 "\n" }
 $3 == "red" { red++ }
 $3 == "stale" { stale = stale (stale == "" ? "" : ",") $1 }
 
 END {
-    if (!brief) for (suite in caught_by) {
-        printf "suite %-20s caught %3d\n", suite, caught_by[suite] | "sort"
-    }
-    close("sort")
     for (folder in listed) {
-        path = folder == "cli" ? folder : "src/" folder
-        printf "%-26s caught %3d of %3d\n", path, caught_in[folder], listed[folder] | "sort"
+        printf "src/%-22s caught %3d of %3d\n", folder, caught_in[folder], listed[folder] | "sort"
     }
     close("sort")
     printf "%s", failures

@@ -6,14 +6,15 @@ cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
 project=$work/project
 mkdir -p "$project/src/base" "$project/cli" && cp -R tools "$project"
-for folder in cli/usage engine/any live/any mutants/cli unit \
-    harness/linked harness/live harness/model harness/proxy harness/servers/programs; do
+for folder in engine/any live/any mutants unit \
+    harness/linked harness/live harness/model harness/proxy harness/servers; do
     mkdir -p "$project/tests/$folder"
 done
 cp -R tests/harness/test.* tests/harness/shell "$project/tests/harness"
 cd "$project" || exit 1
-(cd tests/harness && touch model/model.c live/live.c proxy/relay.c servers/none.c)
-touch tests/live/any/test_live_any.c tests/engine/any/test_any.c tests/cli/usage/test_command.sh
+(cd tests/harness && touch model/model.c live/live.c proxy/relay.c servers/none.c \
+    linked/world_of_one.c)
+touch tests/live/any/test_live_any.c tests/engine/any/test_any.c
 # shellcheck disable=SC2016 # the script expands it
 echo 'cd "$(dirname "$0")/.." && awk -f tools/header/amalgamate.awk >dlock.h' >tools/header.sh
 echo '#include "dlock.h"' >tests/harness/linked/library.c
@@ -78,13 +79,12 @@ check '--learn: adds and corrects tests' is "$(first_lines)" \
 
 mutant 'served live_any' 'number * 2' 'number * 4'
 mutant 'spins sums:it_doubles' 'return number * 2;' 'for (;;) {}'
-mutant 'blocks sums:it_doubles' 'return number * 2;' 'extern int pause(void); return pause();'
 mutants --quick --in base
-check '--quick: passes, also with mutants that spin or block' ends 0 '4 passed, 0 failed'
+check '--quick: passes, also with a mutant that spins' ends 0 '3 passed, 0 failed'
 check '--quick: says that a macro is left out' says 'left out: 1, because they change more than'
 check '--quick: says that a live suite is left out' says 'left out: 1, because their first suite'
 mutants --quick
-check '--quick: too few mutants are an error' refuses 'only 4 mutants are quick'
+check '--quick: too few mutants are an error' refuses 'only 3 mutants are quick'
 
 git init -q . && git add src && git -c user.name=a -c user.email=a@example.org commit -qm first
 mutants --since HEAD
@@ -103,36 +103,10 @@ mutants --quick --only thrice,uncapped,misplaced,dependent,late
 check 'the failures are counted' ends 1 '1 passed, 4 failed'
 check 'a weakened test fails' says 'not caught: uncapped'
 check 'a wrong stored test fails, and its line is named' \
-    says 'CORRECT tests/mutants/list.txt:31: it_caps no longer catches it; sums does (it_doubles)'
+    says 'CORRECT tests/mutants/list.txt:26: it_caps no longer catches it; sums does (it_doubles)'
 check 'a stored test must pass without a mutant' says 'it_is_second fails alone, without a mutant'
 check '--quick: the end of a time limit catches nothing' says 'sums:it_doubles did not end'
 
-# The command. Its text is also in src/, and its suite clears the environment.
-mkdir cli/base
-echo '#define START 3' >cli/base/start.h
-echo 'int doubled(int number) { return number * 2; }' >cli/base/doubled.c
-printf '#include "cli/base/start.h"\nint doubled(int);\n%s\n' \
-    'int main(void) { return doubled(START); }' >cli/main.c
-touch tests/harness/servers/nodes.c tests/harness/servers/members.c tests/harness/servers/fleet.c
-for name in nodes sentinels; do
-    echo 'int main(void) { return 0; }' >tests/harness/servers/programs/$name.c
-done
-cat >tests/cli/usage/test_command.sh <<'END'
-. tests/harness/shell/checks.sh
-run 20 env -i "$1"
-check '--double: status 6' is "$status" 6
-[ "$failed" -eq 0 ]
-END
-list=tests/mutants/cli/base.txt
-mutant 'in-source command' 'number * 2' 'number * 3'
-mutant 'in-header command:double_status_6' 'START 3' 'START 4'
-mutant 'harmless command:double_status_6' 'number * 2' 'number + number'
-mutants --learn --in cli
-check 'the command: mutants of a source and a header are caught' ends 1 '2 passed, 1 failed'
-check 'the command: a harmless mutant is not' says 'not caught: harmless'
-check 'the command: --learn stores a check' grep -qx 'in-source command:double_status_6' $list
-
-list=tests/mutants/list.txt
 mutant 'garbled sums' 'number * 2' 'number * * 2'
 mutants --only garbled,thrice
 check "the compiler's error names the mutant" refuses 'mutant garbled:'
