@@ -19,7 +19,7 @@ tls_libs=$(pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*/test_*.c sim sentinels \
         sim_shared sim_cluster sim_quorum sim_healing sim_planned sim_restarts \
-        "$here"/tests/live/*/test_*.c cxx kqueue replay_wire; do
+        "$here"/tests/live/*/test_*.c cxx kqueue replay_session; do
         suite=${file##*/test_}
         echo "${suite%.c}"
     done
@@ -168,9 +168,10 @@ build() (
         ${CXX:-g++} -std=gnu++23 -w -O0 -I. $hiredis_cflags -o "out/$2" \
             tests/building/compile/calls.cc $libraries -lpthread
         ;;
-    replay_wire)
-        compile -o out/wire fuzz/replay.c fuzz/wire.c $libraries $tls_libs -lm -lpthread &&
-            script "$2" 'exec out/wire --mutations 0 fuzz/corpus/wire'
+    replay_session)
+        compile -o out/session fuzz/replay.c fuzz/session.c $libraries $tls_libs -lm \
+            -lpthread &&
+            script "$2" 'exec out/session fuzz/corpus/session'
         ;;
     *) build_tests "$2" ;;
     esac
