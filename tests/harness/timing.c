@@ -66,5 +66,5 @@ void took(int64_t start, int64_t low, int64_t high, const char *file, int line)
 void watchdog(unsigned seconds)
 {
     tidy_prepare();
-    (void)alarm(getenv("DLOCK_TEST_NO_WATCHDOG") != NULL ? 0 : (unsigned)stretched(seconds));
+    (void)alarm((unsigned)stretched(seconds));
 }

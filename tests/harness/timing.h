@@ -29,8 +29,7 @@ void await(const atomic_int *value, int expected);
 #define assert_took(start, low, high) took((start), (low), (high), __FILE__, __LINE__)
 void took(int64_t start, int64_t low, int64_t high, const char *file, int line);
 
-/* The test program fails, with a text, if it runs for longer from now on. The time is stretched.
- * DLOCK_TEST_NO_WATCHDOG turns this off. */
+/* The test program fails, with a text, if it runs for longer from now on. The time is stretched. */
 void watchdog(unsigned seconds);
 
 #endif /* SUPPORT_TIMING_H */

@@ -109,8 +109,8 @@ quotes() {
 }
 check 'the sample dialogue is part of a seed' quotes docs/contributing/fuzzing.md extend \
     "$(grep -v '^=' fuzz/corpus/wire/conduct-replica)"
-check 'the sample mutant exists' quotes docs/contributing/testing.md default-expiry-shorter \
-    "$(sed '/^[a-z]/s/:.*//' tests/mutants/public.txt)"
+check 'the sample mutant exists' quotes docs/contributing/testing.md validity-ignored \
+    "$(sed '/^[a-z]/s/:.*//' tests/mutants/machine.txt)"
 
 # --- the README's figures
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Mistyped arguments and URLs. `make check` runs this for each of its mutants, so nothing may wait.
+# Mistyped arguments and URLs.
 #
 #     sh tests/cli/usage/test_command_slips.sh build/debug/dlock
 #

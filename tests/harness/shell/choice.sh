@@ -6,15 +6,11 @@
 chosen_check=${DLOCK_TEST-}
 unset DLOCK_TEST # the name is not meant for the suites that this script starts
 
-# as_one_word NAME: prints the form of a check's name that the lists of mutants use. DLOCK_TEST may
-# have this form too: '--keep: status 0' is keep_status_0.
-as_one_word() { printf '%s\n' "$1" | LC_ALL=C sed 's/[^A-Za-z0-9]\{1,\}/_/g; s/^_//; s/_$//'; }
-
 # verdict_if_chosen STATUS WHAT TEXT: the result goes to a file, because this may be a subshell.
 verdict_if_chosen() {
     if [ -e "$work/chosen-check" ]; then
         :
-    elif [ "$2" != "$chosen_check" ] && [ "$(as_one_word "$2")" != "$chosen_check" ]; then
+    elif [ "$2" != "$chosen_check" ]; then
         [ "$1" -eq 0 ] || echo "an earlier check has failed: $2"
         return 0
     elif [ "$1" -eq 0 ]; then
