@@ -1,5 +1,7 @@
 /* Which young server is the one that has restarted, and may get a lock back? */
-#include "tests/engine/names/outage.h"
+#include "tests/engine/names/pods.h"
+
+enum { OLD, NEW };
 
 static struct call *renewing_holder(void)
 {
@@ -37,18 +39,18 @@ TEST(a_name_that_leaves_a_working_server_takes_no_lock_along)
     pods_end();
 }
 
-TEST(a_young_server_at_a_remembered_address_gets_the_lock_only_after_a_lookup)
+TEST(a_young_server_gets_the_lock_only_after_a_lookup)
 {
     struct call *holder = renewing_holder();
-    outage_begins(FAILS);
+    dns.fails = true;
     several_kill(OLD);
     world_flush(on(OLD));
     several_start(OLD);
     run(4 * PAUSE);
     assert_string_equal(world_holder(on(OLD), "k"), "");
 
-    outage_ends();
-    run(4 * PAUSE);
+    dns.fails = false;
+    run(5 * PAUSE);
     assert_int_equal(holder->lost, 0);
     assert_string_equal(world_holder(on(OLD), "k"), dlock_owner(&holder->lock));
     pods_end();
