@@ -72,7 +72,7 @@ static bool has_trouble(const struct world *world, const struct hand *hand, int6
                         bool silence_counts)
 {
     if (hand->doing == ASKING && hand->client->knowledge.unproven_until > most(since, 0)) {
-        return true;   /* an unconfirmed connection only extends and releases */
+        return true;   /* an unlisted connection only extends and releases */
     }
     const struct client *client = hand->client;
     bool needs_one_key = hand->doing == HOLDING && hand->limit == 1;

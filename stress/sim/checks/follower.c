@@ -105,8 +105,7 @@ static bool is_retracted(const struct client *client, const struct socket *voter
     return false;
 }
 
-/* While a sentinel is asked again, its last vote binds only a client that has followed it. A vote
- * from a remembered address binds from the time when a lookup vouches for that address. */
+/* While a sentinel is asked again, its last vote binds only a client that has followed it. */
 int64_t knows_master_since(const struct client *client)
 {
     const struct world *world = client->world;
@@ -117,8 +116,8 @@ int64_t knows_master_since(const struct client *client)
     int votes = 0;
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
-        int64_t known_at = most(socket->vote.read_at, socket->route.vouched_at);
-        if (informer(client, socket) != NULL && socket->vote.read_at > 0 && known_at < NEVER &&
+        int64_t known_at = socket->vote.read_at;
+        if (informer(client, socket) != NULL && known_at > 0 &&
             socket->vote.epoch == world->fleet.epoch && (followed || !socket->asked_again) &&
             !is_retracted(client, socket)) {
             first = least(first, known_at + COUNTED_US);
@@ -178,14 +177,13 @@ static int64_t announced_at(const struct client *client, const struct socket *so
 
 /* ------------------------------------------------------------------- what it could have learned */
 
-/* A sentinel at a remembered address cannot be told from one of another set. */
 static bool can_ask(const struct client *client, int server)
 {
     const struct world *world = client->world;
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
         if (socket->open && socket->client == client->number && socket->server == server &&
-            (!net_is_sound(socket) || socket->route.vouched_at == NEVER)) {
+            !net_is_sound(socket)) {
             return false;
         }
     }

@@ -113,7 +113,7 @@ void judge_harm_reply(struct world *world, struct socket *socket, const struct o
     }
     note_overdue_reply(world, socket, order);
 
-    /* "Not held" does not confirm a remembered address. */
+    /* A stranger would reply "not held" too. */
     bool acquires = order->command == COMMAND_ASK || order->command == COMMAND_SET;
     bool has_extended = order->command == COMMAND_EXTEND && strncmp(reply, ":0", 2) != 0;
     if (reply[0] == '-' && strncmp(reply, "-NOSCRIPT", 9) != 0) {

@@ -1,9 +1,8 @@
 /* The rules on names. The other rules hold too, and a name with several addresses, a name that
  * rotates and a name that moves away from a live server excuse nothing in them.
  *
- * - A stranger gets no acquire, causes no loss, and does not make fail_open apply.
- * - A holder survives failing lookups. On one server, a client that has read the run id also
- *   acquires.
+ * - A stranger at an old address gets no command. One that a wrong answer names gets no acquire,
+ *   causes no loss, and does not make fail_open apply.
  * - A client in use is connected to each sentinel within 6 s plus the cache's time.
  * - A client in use leaves an address that its name has left. scout.c says when it may stay.
  * - An idle client looks up nothing.
@@ -36,7 +35,10 @@ static bool has_one_server(const struct world *world)
 void judge_squatted_command(struct world *world, const struct socket *socket,
                             const struct order *order)
 {
-    if (is_acquire(order) || order->command == COMMAND_BREAK) {
+    bool is_old_address = socket->route.address.variant < VARIANT_REFUSING;
+    if (is_old_address) {
+        find(world, "client %d sends a command to a stranger at an old address", socket->client);
+    } else if (is_acquire(order) || order->command == COMMAND_BREAK) {
         find(world, "client %d asks a stranger for lock%d, at an address that no answer gave",
              socket->client, order->key);
     }
@@ -75,14 +77,6 @@ void judge_named_degraded(struct world *world, const struct hand *hand)
 /* -------------------------------------------------------------------------------------- lookups */
 
 /* A holder is never excused by this, and neither is a client that has read the run id. */
-void judge_failed_lookup(struct client *client, int name, int64_t until)
-{
-    struct knowledge *knowledge = &client->knowledge;
-    if (!has_one_server(client->world) || !knowledge->has_run_id[name]) {
-        knowledge->unproven_until = most(knowledge->unproven_until, until + SECOND);
-    }
-}
-
 static bool is_busy(const struct client *client)
 {
     bool busy = client->busy > 0;
@@ -148,15 +142,6 @@ static void judge_late_ask(struct world *world, struct socket *socket)
 
 void judge_named_command(struct world *world, struct socket *socket, const struct order *order)
 {
-    struct client *client = &world->clients[socket->client];
-    const struct request *request = &order->request;
-    bool asks_identity = order->command == COMMAND_OTHER &&
-                         (word_is(request, 0, "INFO") || word_is(request, 0, "EVAL"));
-    bool may_learn = !client->no_info && socket->route.role != ROLE_SCOUT;
-    if (asks_identity && may_learn && socket->open && net_is_sound(socket)) {
-        client->knowledge.has_run_id[socket->route.address.pod] = true;
-    }
-
     if (is_acquire(order)) {
         judge_late_ask(world, socket);
     }

@@ -232,24 +232,6 @@ void judge_step(struct hand *hand, enum state state)
     }
 }
 
-/* At a remembered address, a stranger would reply "not held" too, and judge_named_loss forbids
- * believing that. A client that may not read run ids needs a lookup or a success there first. */
-int64_t believes_master_since(const struct client *client)
-{
-    const struct world *world = client->world;
-    int64_t since = knows_master_since(client);
-    for (int i = 0; i < world->socket_count && client->no_info; i++) {
-        const struct socket *socket = &world->sockets[i];
-        const struct route *route = &socket->route;
-        if (socket->open && socket->client == client->number && socket->server == 0 &&
-            route->role == ROLE_COMMANDS) {
-            int64_t worked_at = route->has_worked ? route->worked_at : NEVER;
-            since = most(since, least(route->vouched_at, worked_at));
-        }
-    }
-    return since;
-}
-
 /* Whoever wants to be told that a lock is lost hears of one that was forgotten in a failover as
  * soon as the client has heard of that, and can believe the new master. */
 void judge_forgotten_lock(const struct hand *hand)
@@ -259,8 +241,8 @@ void judge_forgotten_lock(const struct hand *hand)
     bool is_driven = !client->blocks || client->has_renewer;
     if (hand->forgotten && hand->excused && hand->doing == HOLDING && is_driven &&
         (hand->options.auto_renew || hand->options.on_lost != NULL) &&
-        believes_master_since(client) < world->now - HEARS_US &&
-        lock_valid_until(hand) > world->now && !is_confirmed(world, hand, lock_valid_until(hand)) &&
+        knows_master_since(client) < world->now - HEARS_US && lock_valid_until(hand) > world->now &&
+        !is_confirmed(world, hand, lock_valid_until(hand)) &&
         !is_hindered(world, hand, knows_master_since(client))) {
         find(world, "client %d.%d does not hear that a failover has forgotten its lock",
              client->number, hand->number);

@@ -28,9 +28,6 @@ void judge_lost(struct hand *hand);
 /* All the time, if there are sentinels. */
 void judge_forgotten_lock(const struct hand *hand);
 
-/* From when on must the client believe that the master lacks a lock? NEVER: it need not yet. */
-int64_t believes_master_since(const struct client *client);
-
 /* True: the lock may have less than half of its lease for a moment. */
 bool renewal_is_under_way(const struct hand *hand);
 

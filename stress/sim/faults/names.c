@@ -381,9 +381,6 @@ static void replace_process(struct world *world, int pod)
 
     hinder(world, ALL, server_of(world, pod), world->now); /* even a client without a connection */
     world->names.pods[pod].process++;
-    for (int i = 0; i < world->client_count; i++) {
-        world->clients[i].knowledge.has_run_id[pod] = false;
-    }
 
     if (world->quorum.need > 0) {
         server_reboot(world, &world->servers[pod], 0);

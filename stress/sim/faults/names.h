@@ -85,8 +85,7 @@ struct knowledge {
     int64_t answered_at[PODS][2]; /* last with a generation that is even, and odd */
     int64_t found_at[PODS];       /* its last lookup of a name; NEVER = it fails  */
     struct answer answers[PODS];  /* of that lookup                               */
-    bool has_run_id[PODS];
-    int64_t unproven_until; /* it may be unable to confirm a connection     */
+    int64_t unproven_until; /* its connection may only extend and release   */
     int64_t moved_at;       /* it last dialled a name that rotates or moved */
     int64_t slow_lookup_at; /* its last slow lookup ends then; 0 = none has  */
     int64_t misled_until;   /* an address that is of no use may hold it up  */
@@ -166,9 +165,6 @@ void judge_named_command(struct world *world, struct socket *socket, const struc
 void judge_named_loss(struct world *world, const struct hand *hand);
 void judge_named_degraded(struct world *world, const struct hand *hand);
 void judge_lookup(const struct client *client, int name);
-
-/* A lookup fails until then. */
-void judge_failed_lookup(struct client *client, int name, int64_t until);
 
 /* After each turn of a client. */
 void judge_named_client(struct client *client);

@@ -17,14 +17,16 @@ static struct socket *socket_to(struct world *world, int pod)
 static bool writes_to_a_stranger(struct world *world, bool excuse)
 {
     struct order order = {.command = excuse ? COMMAND_GIVE_BACK : COMMAND_ASK};
-    judge_squatted_command(world, socket_to(world, 0), &order);
+    struct socket *socket = socket_to(world, 0);
+    socket->route.address.variant = VARIANT_REFUSING;
+    judge_squatted_command(world, socket, &order);
     return world->broken;
 }
 
 static bool dials_an_old_address(struct world *world, bool excuse)
 {
     struct answer answer = names_answer(world, 0);
-    struct order order = {.command = COMMAND_SET};
+    struct order order = {.command = COMMAND_EXTEND};
     names_note_answer(&world->clients[0], 0, &answer, world->now - (excuse ? 1 : 3) * SECOND);
     world->names.pods[0] = (struct pod){.generation = 1, .remains = REMAINS_SQUATTER};
 
@@ -141,41 +143,6 @@ static bool has_a_third_vote(struct world *world, bool excuse)
     return has_two_votes(world, false);
 }
 
-/* The sentinels have named the master, and the client is at its remembered address. */
-static struct socket *master_remember(struct world *world)
-{
-    (void)has_two_votes(world, false);
-    world->clients[0].no_info = true;
-    world->clients[0].knowledge.found_at[0] = NEVER;
-    return socket_to(world, 0);
-}
-
-static bool must_believe(const struct world *world)
-{
-    return believes_master_since(&world->clients[0]) <= world->now;
-}
-
-static bool doubts_the_master(struct world *world, bool excuse)
-{
-    (void)master_remember(world);
-    struct answer answer = excuse ? (struct answer){0} : names_answer(world, 0);
-    names_note_answer(&world->clients[0], 0, &answer, world->now);
-    return must_believe(world);
-}
-
-static bool doubts_a_run_id(struct world *world, bool excuse)
-{
-    (void)master_remember(world);
-    world->clients[0].no_info = excuse;
-    return must_believe(world);
-}
-
-static bool doubts_a_success(struct world *world, bool excuse)
-{
-    master_remember(world)->route.has_worked = !excuse;
-    return must_believe(world);
-}
-
 static bool holds_back_writes(struct world *world, bool excuse)
 {
     struct socket *socket = socket_to(world, excuse ? HOSTS : 0);
@@ -186,7 +153,7 @@ static bool holds_back_writes(struct world *world, bool excuse)
 }
 
 const struct trial names_trials[] = {
-    {writes_to_a_stranger, "what it sends to a stranger begins nothing"},
+    {writes_to_a_stranger, "what it sends to a wrong answer's stranger begins nothing"},
     {dials_an_old_address, "an answer has just given it the old address that it asks"},
     {believes_a_stranger, "the lock that a stranger has denied is lost when its lease ends"},
     {believes_a_stranger_after_a_fault, "the fault before a stranger's denial was not repaired"},
@@ -203,8 +170,5 @@ const struct trial sentinel_names_trials[] = {
     {holds_back_writes, "the connection whose end delays its writes led to a sentinel"},
     {has_two_votes, "the two votes that it does not follow are those of one sentinel"},
     {has_a_third_vote, "one of the two sentinels has named another master since"},
-    {doubts_the_master, "no lookup has returned the address of the master that it doubts"},
-    {doubts_a_run_id, "it may not read the run id of the master that it doubts"},
-    {doubts_a_success, "the master that it doubts has extended none of its locks"},
     {NULL, NULL},
 };

@@ -220,14 +220,6 @@ static bool greets_an_outvoted_master(struct world *world, bool excuse)
     return world->broken;
 }
 
-static bool doubts_the_other_sentinels(struct world *world, bool excuse)
-{
-    for (int i = 1; i < SENTINELS; i++) {
-        dial(world, HOSTS + i)->route.vouched_at = excuse ? NEVER : 0;
-    }
-    return believes_an_outvoted_sentinel(world, false);
-}
-
 static bool opens_a_second_connection(struct world *world, bool excuse)
 {
     struct socket *first = dial(world, 0);
@@ -574,7 +566,6 @@ static const struct trial fleet_trials[] = {
     {ignores_a_vote, "it has asked that sentinel again, and has no reply"},
     {believes_an_outvoted_sentinel, "it can reach only the outvoted sentinel"},
     {greets_an_outvoted_master, "it only greets the master of an outvoted sentinel"},
-    {doubts_the_other_sentinels, "the sentinels that know better are at remembered addresses"},
     {opens_a_second_connection, "it has used the old master since before the failover"},
     {misses_a_loss, "another fault than the failover may have ended its lock"},
     {misses_a_loss_after_a_repair, "the promoted replica lacks the repair of an earlier fault"},

@@ -1,6 +1,6 @@
 /* The fault "lookup": some of a client's host names are slow, or cannot be found. The client must
- * not block, and has one lookup at a time for a name. A slow name excuses only its own server, and
- * a name that was found before and now fails at once excuses no holder. */
+ * not block, and has one lookup at a time for a name. A slow or failing name excuses only new
+ * connections to its own server. */
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/world/world.h"
 
@@ -49,22 +49,17 @@ static void excuse(const struct client *client, int host, int64_t until)
                 until + SECOND);
 }
 
-static void excuse_lookup(struct client *client, const struct lookups *lookups,
-                          const struct lookup *lookup)
+static void excuse_lookup(struct client *client, const struct lookup *lookup)
 {
     bool fails = lookup->answer.count == 0;
     bool is_slow = lookup->ends_at > client->world->now;
-    bool is_unknown = (lookups->found >> lookup->host & 1U) == 0 || client->world->cluster.stands;
-    if (is_slow || (fails && is_unknown)) {
+    if (is_slow || fails) {
         excuse(client, lookup->host, lookup->ends_at);
     }
-    if (fails && is_unknown) {
-        promise_miss_name(client, lookup->host);
-    } else if (is_slow) {   /* a name's last addresses are tried only after writes have waited */
-        promise_await_name(client, lookup->host, lookup->ends_at - client->world->now);
-    }
     if (fails) {
-        judge_failed_lookup(client, lookup->host, lookup->ends_at);
+        promise_miss_name(client, lookup->host);
+    } else if (is_slow) {
+        promise_await_name(client, lookup->host, lookup->ends_at - client->world->now);
     }
 }
 
@@ -93,12 +88,9 @@ struct lookup *resolver_begin(struct client *client, struct lookups *lookups, in
     tell(world, "client %d looks up name %d: %d addresses at %lld ms", client->number, host,
          lookup->answer.count, (long long)(lookup->ends_at / MS));
 
-    excuse_lookup(client, lookups, lookup);
+    excuse_lookup(client, lookup);
     names_note_answer(client, host, &lookup->answer, lookup->ends_at);
     lookups->running |= 1U << host;
-    if (lookup->answer.count > 0 && lookup->ends_at == world->now) {
-        lookups->found |= 1U << host;
-    }
     return lookup;
 }
 

@@ -18,9 +18,8 @@ struct resolver {
     bool fails;
 };
 
-/* What one factory has looked up: a bit for each name. */
+/* What one factory is looking up: a bit for each name. */
 struct lookups {
-    uint32_t found;
     uint32_t running;
 };
 
