@@ -183,7 +183,7 @@ run() {
         macos) port 'macOS, compiled only' zig.sh macos ;;
         freebsd) port 'FreeBSD, compiled only' zig.sh freebsd ;;
         openssl) port 'OpenSSL 4' openssl.sh ;;
-        python) port 'a wheel from Python 3.15 on 3.9' python.sh ;;
+        python) port 'the Python package with uv' python.sh ;;
         kqueue) port 'emulated kqueue' kqueue.sh ;;
         *) port "$part" linux.sh "$part" ;;
         esac

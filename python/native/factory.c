@@ -49,13 +49,7 @@ static void remove_driven(const struct factory *factory)
 /* This runs early, because a finalizer cannot import while the interpreter exits. */
 static bool import_exceptions(struct factory *self)
 {
-    PyObject *errors = PyImport_ImportModule("dlock._errors");
-    if (errors == NULL) {
-        return false;
-    }
-
-    self->exception_for = PyObject_GetAttrString(errors, "exception_for");
-    Py_DECREF(errors);
+    self->exception_for = PyImport_ImportModuleAttrString("dlock._errors", "exception_for");
     return self->exception_for != NULL;
 }
 
@@ -78,7 +72,7 @@ bool factory_is_usable(const struct factory *self)
 bool factory_prepare(struct factory *self)
 {
     /* A finalizer could wait forever for the lock of a daemon thread that no longer runs. */
-    if (!factory_is_usable(self) || process_is_exiting()) {
+    if (!factory_is_usable(self) || Py_IsFinalizing()) {
         raise_error(self, DLOCK_CANCELLED, "The locks are closed.", NULL);
         return false;
     }
@@ -160,7 +154,7 @@ static PyObject *factory_new(PyTypeObject *type, PyObject *arguments, PyObject *
 
     const dlock_config config = {.tls_insecure = tls_insecure != 0};
     if (!import_exceptions(self) || !open_locks(self, url, config, path, first)) {
-        Py_DECREF(&self->base);
+        Py_DECREF(self);
         return NULL;
     }
     return &self->base;
@@ -185,7 +179,7 @@ static void factory_free(PyObject *object)
 static PyObject *factory_close(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
     shut_down((struct factory *)object);
-    return none();
+    Py_RETURN_NONE;
 }
 
 static PyMethodDef methods[] = {
@@ -197,6 +191,7 @@ static PyType_Slot slots[] = {
     {Py_tp_new, SLOT(factory_new)},
     {Py_tp_dealloc, SLOT(factory_free)},
     {Py_tp_methods, methods},
+    {Py_tp_token, Py_TP_USE_SPEC},
     {0, NULL},
 };
 

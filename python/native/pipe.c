@@ -56,7 +56,7 @@ static PyObject *pipe_new(PyTypeObject *type, PyObject *Py_UNUSED(arguments),
 
     int error = open_ends(self->ends);
     if (error != 0) {
-        Py_DECREF(&self->base);
+        Py_DECREF(self);
         errno = error;
         return PyErr_SetFromErrno(PyExc_OSError);
     }
@@ -84,13 +84,13 @@ static PyObject *pipe_read(PyObject *object, PyObject *Py_UNUSED(arguments))
 {
     struct pipe *self = (struct pipe *)object;
     if (self->process != process_number()) {
-        return none();
+        Py_RETURN_NONE;
     }
 
     char addresses[READ_MAX * sizeof(void *)];
     ssize_t size = read(self->ends[0], addresses, sizeof addresses);
     if (atomic_exchange(&self->has_overflowed, false)) {
-        return none();
+        Py_RETURN_NONE;
     }
     return PyBytes_FromStringAndSize(addresses, size > 0 ? size : 0);
 }
@@ -105,6 +105,7 @@ static PyType_Slot slots[] = {
     {Py_tp_new, SLOT(pipe_new)},
     {Py_tp_dealloc, SLOT(pipe_free)},
     {Py_tp_methods, methods},
+    {Py_tp_token, Py_TP_USE_SPEC},
     {0, NULL},
 };
 

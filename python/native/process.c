@@ -27,8 +27,3 @@ bool factory_is_inherited(const struct factory *self)
 {
     return self->process != process_number();
 }
-
-bool process_is_exiting(void)
-{
-    return !Py_IsInitialized();
-}

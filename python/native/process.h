@@ -1,4 +1,4 @@
-/* What belongs to the whole process: noticing a fork, and the interpreter's exit. */
+/* What belongs to the whole process: noticing a fork. */
 #pragma once
 
 #include "state.h"
@@ -7,6 +7,3 @@
 long process_number(void);
 
 bool factory_is_inherited(const struct factory *self);
-
-/* Have Python's exit handlers run? From then on, only finalizers in this thread run Python code. */
-bool process_is_exiting(void);

@@ -41,10 +41,10 @@ typed "$activate; apt() { echo \"\$*\" >'$work/apt'; }
 check 'pip installs from a checkout' imports "$packages"
 
 typed 'make -n deps DEPS_FOR=python'
-# build-essential brings the compiler and libc6-dev. Only Debian's Python needs python3-dev.
+# build-essential brings the compiler and libc6-dev.
 check 'the page installs the headers that the Makefile does' is \
     "$(sed 's/^install //; s/build-essential/libc6-dev/; s/ /\n/g' "$work/apt" | sort)" \
-    "$({ grep -o '[^=]*-dev\>' "$out" && echo python3-dev; } | sort -u)"
+    "$(grep -o '[^=]*-dev\>' "$out" | sort -u)"
 
 # --- other ways to install
 
@@ -64,7 +64,9 @@ pip install --target "$work/from-zip" "file://$work/dlock.zip#subdirectory=pytho
 check 'pip installs from a zip' imports "$work/from-zip"
 check 'that package has the licence' cmp LICENSE "$(find "$work/from-zip" -name LICENSE)"
 check 'its metadata names the licence' \
-    grep -qE '^License(-Expression)?: MIT OR Unlicense' "$work"/from-zip/dlock-*/METADATA
+    grep -qx 'License-Expression: MIT OR Unlicense' "$work"/from-zip/dlock-*/METADATA
+check 'its metadata makes pip refuse a Python that is too old' \
+    grep -qx "Requires-Python: >=$(cat .python-version)" "$work"/from-zip/dlock-*/METADATA
 
 run 100 env -C "$work/repository/python" "$python" -c \
     'import setuptools.build_meta as backend, sys; backend.build_sdist(sys.argv[1])' "$work"
@@ -74,7 +76,7 @@ pip wheel --wheel-dir "$work" "$archive"
 check 'pip builds a wheel from the source archive alone' is "$status" 0
 run 100 "$python" -m twine check --strict "$archive" "$work"/dlock-*.whl
 check 'twine finds no fault in the archive or the wheel' is "$status" 0
-pip install --target "$PYTHONPATH" "$work/dlock-$version"-cp39-abi3-*.whl
+pip install --target "$PYTHONPATH" "$work/dlock-$version"-*.whl
 check 'pip installs the wheel' imports "$PYTHONPATH"
 check 'the extension exports one symbol' \
     is "$(nm -D --defined-only "$PYTHONPATH"/dlock/*.so | cut -d ' ' -f 3)" PyInit__native
@@ -93,6 +95,12 @@ CFLAGS="-I$work"
 pip install --target "$work/none" "$archive"
 check 'without hiredis, the first line of the build names the package' is \
     "$(sed -n '/lines of output/{ n; s/^ *//; s/ (.*//p; }' "$out")" 'Install libhiredis-dev'
+
+run 100 env -C python "$python" -c 'import runpy, sysconfig
+sysconfig.get_config_vars()["Py_GIL_DISABLED"] = 1
+runpy.run_path("setup.py")'
+check 'a free-threaded Python is refused in one line' is "$status $(sed 's/,.*//' "$out")" \
+    '1 dlock does not support a free-threaded Python'
 
 # --- using
 

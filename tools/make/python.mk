@@ -7,10 +7,8 @@ PYTHON := build/venv/bin/python
 PYTHON_CFLAGS = \
     -isystem $(shell python3 -c 'import sysconfig; print(sysconfig.get_path("include"))')
 NEEDS_python := $(VENV) $(NEEDS_cc) openssl/ssl.h=libssl-dev
-# uWSGI has no wheel, and compiles only for a Python with a libpython, which conda's lacks. So the
-# tests use Debian's program, whose own Python loads the same wheel.
 NEEDS_python_tests := $(NEEDS_python) $(NEEDS_redis) $(NEEDS_certificates) gcc=gcc git=git \
-    uwsgi_python3=uwsgi-plugin-python3 strace=strace $(NEEDS_redis_cli)
+    strace=strace $(NEEDS_redis_cli)
 
 $(VENV): .python-version tests/python/requirements.txt | deps
 	@wanted=$$(cat .python-version); found=$$(python3 --version); \

@@ -1,9 +1,8 @@
 """The end of a program."""
 import sys
-from pathlib import Path
 
 import pytest
-from support import PATIENCE, ask_web_server, running_program, until
+from support import PATIENCE, ask_web_server, running_program
 
 
 def test_an_exit_releases_and_ends_waits_quietly(server):
@@ -87,35 +86,44 @@ def test_an_exit_reports_a_lost_lock_that_was_never_released(server):
     """)
 
 
-# A second worker might still be starting at the end, and would then miss its signal.
-UWSGI = ["uwsgi_python3", "--master", "--die-on-term", "--need-app", "--processes", "1",
-         "--wsgi-file", "app.py", "--http-socket", "{}"]
-GUNICORN = [sys.executable, "-m", "gunicorn", "--preload", "--bind", "unix:{}", "app"]
+APPLICATION = """if True:
+    import ctypes, dlock
+    locks = dlock.Locks({url!r})
+    mutex = locks.lock("request")
+    mutex.locked()
+
+    @mutex
+    def application(environment, start):
+        leader = locks.acquire("key", lease=1000)
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(leader))  # as a daemon thread would
+        start("200 OK", [])
+        return [b"%d" % mutex.locked()]
+"""
 
 
-@pytest.mark.parametrize("command", [UWSGI, GUNICORN], ids=["uwsgi", "gunicorn"])
-def test_a_worker_of_a_web_server_locks_and_releases_at_its_exit(server, tmp_path, command):
-    (tmp_path / "app.py").write_text(f"""if True:
-        import ctypes, dlock, os
-        locks = dlock.Locks({server.url!r})
-        mutex = locks.lock("request")
-        mutex.locked()
-
-        @mutex
-        def application(environment, start):
-            leader = locks.acquire("key", lease=1000)
-            ctypes.pythonapi.Py_IncRef(ctypes.py_object(leader))  # as a daemon thread would
-            start("200 OK", [])
-            return [b"%d %d" % (mutex.locked(), os.getpid())]
-    """)
+def test_a_worker_of_gunicorn_locks_and_releases_at_its_exit(server, tmp_path):
+    (tmp_path / "app.py").write_text(APPLICATION.format(url=server.url))
     address = f"{server.folder}/web"
+    command = [sys.executable, "-m", "gunicorn", "--preload", "--bind", f"unix:{address}", "app"]
 
-    with running_program([word.format(address) for word in command], tmp_path) as program:
-        is_locked, worker = ask_web_server(address, "GET /").split()[-2:]
-        assert is_locked == "1" and not server.is_free()
-
-        # uWSGI does not stop the interpreter of a worker that has yet to finish its request.
-        until(lambda: "sleeping" in Path(f"/proc/{worker}/status").read_text())
+    with running_program(command, tmp_path) as program:
+        assert ask_web_server(address, "GET /").split()[-1] == "1" and not server.is_free()
         program.terminate()
         assert program.wait(PATIENCE) == 0
     assert server.is_free()
+
+
+def test_a_worker_that_c_has_forked_locks_and_releases_at_its_exit(server, tmp_path):
+    """As under uWSGI, the fork runs none of Python's hooks."""
+    (tmp_path / "app.py").write_text(APPLICATION.format(url=server.url))
+    assert server.run(f"""
+        sys.path.append({str(tmp_path)!r})
+        import app, ctypes
+        os.register_at_fork(after_in_child=lambda: os._exit(1))
+        own = app.locks.acquire("master")
+        let_threads_rest()
+        if ctypes.PyDLL(None).fork() == 0:
+            assert app.application(None, lambda *_: None) == [b"1"] and not server.is_free()
+            sys.exit(0)
+        assert os.wait()[1] == 0 and server.is_free() and locks.locked("master")
+    """) == ""

@@ -100,7 +100,7 @@ def test_an_exit_after_an_interruption_releases(server):
         def handles_a_timeout(seconds):
             try:
                 asyncio.run(asyncio.wait_for(asyncio.sleep(PATIENCE), seconds))
-            except asyncio.TimeoutError:
+            except TimeoutError:
                 sys.exit(0)
 
         assert is_kept(asyncio.run, finishes()) and is_kept(handles_a_timeout, 0.01)

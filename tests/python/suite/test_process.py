@@ -41,8 +41,8 @@ def test_ctrl_c_ends_a_wait(server):
 
 @pytest.mark.parametrize("step", ["Handle(locks._factory()).wait", "sleep_ms"])
 def test_a_step_of_a_wait_runs_signal_handlers_itself(server, step):
-    """From CPython 3.13 on, bytecode runs none in a child that a thread has forked. A loop without
-    bytecode shows the same in each version."""
+    """Bytecode runs none in a child that a thread has forked. A loop without bytecode shows the
+    same without a fork."""
     server.run(f"""
         import collections, itertools, signal
         from dlock._native import Handle, sleep_ms
