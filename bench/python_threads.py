@@ -1,8 +1,6 @@
 """Measures the Python package with few and with many threads on one key, on a private server.
 
 It fails if the many threads reach less than 0.8 of the rate of the few."""
-from __future__ import annotations
-
 import argparse
 import contextlib
 import pathlib

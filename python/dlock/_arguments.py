@@ -1,21 +1,20 @@
 """Checks arguments, so that errors have Python's names and units, and come before the first use."""
-from __future__ import annotations
-
 import inspect
 import itertools
 import math
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ._errors import key_text
 from ._native import HOLDERS_MAX, KEY_MAX, KEYS_MAX, LABEL_MAX, SHARED
-
-if TYPE_CHECKING:
-    from ._lock import Lock
+lazy from ._lock import Lock
 
 _LEASE_MIN = 0.003
 _LEASE_MAX = 30 * 24 * 3600
 _MAX_HOLD_MIN = 0.001
+
+# NamedTuple evaluates its annotations, which would import Lock too early. An alias stays lazy.
+type _OnLost = Callable[[Lock], object]
 
 
 class Request(NamedTuple):
@@ -26,7 +25,7 @@ class Request(NamedTuple):
     label: str | None
     max_hold_ms: int = 0  # 0 = no limit
     keep_ms: int = 0
-    on_lost: Callable[[Lock], object] | None = None
+    on_lost: _OnLost | None = None
 
 
 def wrong_type(name: str, expected: str, value: object) -> TypeError:
@@ -60,8 +59,7 @@ def encode_keys(keys: Iterable[str | bytes]) -> dict[bytes, str | bytes]:
     if not 1 <= len(encoded) <= KEYS_MAX:
         raise ValueError(f"keys must have 1 to {KEYS_MAX} keys.")
 
-    ordered = sorted(encoded)
-    for key, following in zip(ordered, ordered[1:]):
+    for key, following in itertools.pairwise(sorted(encoded)):
         if key == following:
             raise ValueError(f"keys has {key_text(key)} twice, so the call would wait for itself.")
     return dict(zip(encoded, given))
@@ -104,8 +102,7 @@ def _check_on_lost(on_lost: object) -> None:
 
 def make_request(
     key: str | bytes, wait: float, lease: float, holders: int, label: str | None,
-    max_hold: float | None, keep: float | None, on_lost: Callable[[Lock], object] | None,
-    no_scripts: bool,
+    max_hold: float | None, keep: float | None, on_lost: _OnLost | None, no_scripts: bool,
 ) -> Request:
     _check_holders(holders)
     if label is not None:

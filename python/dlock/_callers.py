@@ -1,6 +1,4 @@
 """Who acquires a lock: a thread, task or greenlet, or a generator, which can move between those."""
-from __future__ import annotations
-
 import threading
 import weakref
 from collections.abc import Iterator
@@ -11,7 +9,7 @@ from ._waiting import loaded, running_loop
 
 # Names a frame while it exists. A reference would keep its variables alive, and with them perhaps
 # a dropped generator that holds the lock.
-FrameId = tuple[int, int]
+type FrameId = tuple[int, int]
 
 _CONTEXT_METHODS = {"__enter__", "__exit__", "__aenter__", "__aexit__"}
 

@@ -2,14 +2,10 @@
 
 They are global, because the caller may have discarded its Locks too. There is no mutex here, which
 a fork could leave locked."""
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from ._lock import Lock
+lazy from ._lock import Lock
 
 _kept: set[Lock] = set()
 _count_after_sweep = 0

@@ -1,6 +1,4 @@
 """The exceptions, their texts, and the logger."""
-from __future__ import annotations
-
 import logging
 
 log = logging.getLogger("dlock")

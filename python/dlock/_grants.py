@@ -2,17 +2,13 @@
 
 A caller acquires nothing while it waits. So one index of all locks serves every wait that began
 before the index was built, and an acquire need not keep an index up to date."""
-from __future__ import annotations
-
 import time
 import weakref
 from collections.abc import Iterable
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ._callers import Caller
-
-if TYPE_CHECKING:
-    from ._lock import Lock
+lazy from ._lock import Lock
 
 
 class Grants:

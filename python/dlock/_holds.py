@@ -2,8 +2,6 @@
 
 There is no mutex here, which a fork could leave locked. Each change is one step for Python. A
 search changes nothing, so it can be repeated if a signal's handler has raised an exception."""
-from __future__ import annotations
-
 import sys
 import weakref
 from types import FrameType

@@ -1,6 +1,4 @@
 """What the server knows of a lock."""
-from __future__ import annotations
-
 import dataclasses
 import math
 

@@ -1,16 +1,11 @@
 """Logs why a long wait may never end: no server replies, or the caller itself holds the lock."""
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from ._callers import Caller
 from ._errors import in_python_words, key_text, log
 from ._grants import Grants
-
-if TYPE_CHECKING:
-    from ._lock import Lock
+lazy from ._lock import Lock
 
 QUIET = 10  # in seconds
 

@@ -1,18 +1,13 @@
 """The argument `on_lost`. A watch is a handle that is done when its lock is lost or released.
 
 The functions here have only a weak reference, so that a lock that is dropped is still released."""
-from __future__ import annotations
-
 import threading
 import weakref
-from typing import TYPE_CHECKING
 
 from ._errors import key_text, log
 from ._native import Handle
 from ._waiting import call_when_done, sleep_until_done
-
-if TYPE_CHECKING:
-    from ._lock import Lock
+lazy from ._lock import Lock
 
 
 def watch_in_thread(lock: Lock, watch: Handle) -> None:

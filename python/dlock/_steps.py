@@ -1,6 +1,4 @@
 """Runs work that has several waits. It is a generator, so that threads and tasks share its code."""
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from typing import NamedTuple
 
@@ -16,7 +14,7 @@ class Wait(NamedTuple):
     until: int | None = None
 
 
-Steps = Generator[Wait, None, None]
+type Steps = Generator[Wait]
 
 
 def run(steps: Steps, abandon: Callable[[], None]) -> None:

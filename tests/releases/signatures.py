@@ -14,8 +14,7 @@ import dlock
 def load_release(folder):
     """The release's stub file stands in for its C module, so nothing is compiled."""
     native = sys.modules["released._native"] = types.ModuleType("released._native")
-    stubs = (folder / "_native.pyi").read_text()
-    exec(f"from __future__ import annotations\n{stubs}", vars(native))
+    exec((folder / "_native.pyi").read_text(), vars(native))
     vars(native).update(dict.fromkeys(native.__annotations__, 0))
 
     spec = importlib.util.spec_from_file_location("released", folder / "__init__.py")
