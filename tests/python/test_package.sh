@@ -108,6 +108,7 @@ run 200 env -C "$work" "$python" -m mypy --strict --cache-dir=/dev/null \
     "$PWD/tests/python/typed.py"
 check 'mypy checks a program against the installed package' is "$status" 0
 
-run_pytest "$python" -m pytest
+# test_package_asan.sh runs these long tests, which interrupt or crowd the extension.
+run_pytest "$python" -m pytest -k 'not ctrl_c_at_each_bytecode and not 5000_tasks'
 
 conclude

@@ -11,15 +11,17 @@ rm -rf "$work/source/build"
 pip install --target "$PYTHONPATH" "$work/source"
 check 'pip builds it with the sanitizers' is "$status" 0
 
-# Python does not free everything at its exit. greenlet copies stacks, which ASan takes for errors.
-# The recipes, the transfers and the wait of 10 s would only be slow, and ASan makes system calls of
-# its own. If ASan cannot start in this Python, its handler for that crash would loop for ever.
-suite=tests/python/suite
+# These run only in test_package.sh. greenlet copies stacks, which ASan takes for errors, and ASan
+# makes system calls of its own. The others are slow, and reach no further code of the extension.
+plain='test_green.py or test_cost.py or test_recipes.py or test_transfers.py or test_interrupts.py
+    or test_decorator or test_generators.py or test_own_wait.py or test_imports.py
+    or stays_held_until_the_close or stored_or_passed_on or is_logged_once'
+
+# Python does not free everything at its exit. If ASan cannot start in this Python, its handler for
+# that crash would loop for ever.
 run_pytest sh tools/make/fixed_addresses.sh \
     env LD_PRELOAD="$(gcc -print-file-name=libasan.so)" ASAN_OPTIONS=detect_leaks=0:handle_segv=0 \
-    PYTHONMALLOC=malloc "$python" -m pytest --capture=sys --ignore $suite/test_green.py \
-    --ignore $suite/test_recipes.py --ignore $suite/test_cost.py \
-    --ignore $suite/test_transfers.py -k 'not is_logged_once'
+    PYTHONMALLOC=malloc "$python" -m pytest --capture=sys -k "not ($(echo "$plain" | xargs))"
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
