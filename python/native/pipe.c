@@ -16,11 +16,11 @@ struct pipe {
 
 void pipe_notify(struct pipe *self, const void *handle)
 {
-    if (write(self->ends[1], &handle, sizeof handle) < 0) {
+    if (write(self->ends[1], (const void *)&handle, sizeof handle) < 0) {
         self->has_overflowed = true;
 
         /* The loop may have emptied the pipe before the flag was set. */
-        (void)!write(self->ends[1], &handle, sizeof handle);
+        (void)!write(self->ends[1], (const void *)&handle, sizeof handle);
     }
 }
 
