@@ -52,13 +52,13 @@ static const struct {
 TEST(a_bad_config_is_an_argument_and_nothing_is_allocated)
 {
     size_t i;
-    memset(&earth, 0, sizeof earth);
+    earth_begin();
     memset(long_secret, 'p', sizeof long_secret - 1);
     memset(long_name, 'n', sizeof long_name - 1);
     for (i = 0; i < COUNT(bad_configs); i++) {
         dlock_error error;
         memset(&error, 0x55, sizeof error);
-        if (dlocki_open_in(&kernel, &earth, URL, &bad_configs[i].config, &error) != NULL) {
+        if (dlocki_open_in(&fake_kernel, &the_world, URL, &bad_configs[i].config, &error) != NULL) {
             fail_msg("row %u was accepted", (unsigned)i);
         }
         assert_int_equal(error.code, DLOCK_ARGUMENT);
@@ -66,9 +66,9 @@ TEST(a_bad_config_is_an_argument_and_nothing_is_allocated)
         assert_int_equal(error.os_errno, 0);
         check_text(error.text, __FILE__, __LINE__);
         assert_non_null(strstr(error.text, bad_configs[i].says));
-        assert_null(dlocki_open_in(&kernel, &earth, URL, &bad_configs[i].config, NULL));
-        assert_int_equal(earth.wake_fds, 0);
-        assert_int_equal(earth.network, 0);
+        assert_null(dlocki_open_in(&fake_kernel, &the_world, URL, &bad_configs[i].config, NULL));
+        assert_int_equal(the_world.open_wakes, 0);
+        assert_int_equal(network_calls(), 0);
     }
 }
 
@@ -87,7 +87,7 @@ TEST(a_config_at_its_limits_is_taken_as_it_is)
     factory = open_in_world("redis://localhost/7", &config);
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_int_equal(earth.commands, 4);   /* AUTH, SELECT, CLIENT SETNAME, and the ask */
-    assert_int_equal(earth.sends, 1);
+    assert_int_equal(the_world.sends, 1);
     assert_string_equal(factory->client_name, long_name);
     assert_int_equal(factory->url.username_length, DLOCKI_SECRET_MAX);
     assert_int_equal(factory->url.password_length, DLOCKI_SECRET_MAX);

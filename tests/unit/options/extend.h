@@ -11,12 +11,12 @@ TEST(a_bad_expiry_of_extend_is_an_argument_and_the_lock_stays)
     int before;
     size_t i;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
-    before = earth.network;
+    before = network_calls();
     for (i = 0; i < COUNT(bad_expiries); i++) {
         assert_no(dlock_extend(&lock, bad_expiries[i]), &lock, DLOCK_ARGUMENT);
         assert_int_equal(dlock_remaining_ms(&lock), 26998);
     }
-    assert_int_equal(earth.network, before);
+    assert_int_equal(network_calls(), before);
     assert_yes(dlock_extend(&lock, 3), &lock);
     assert_int_equal(earth.px, 29999);   /* it covers the validity that is left */
     assert_int_equal(dlock_remaining_ms(&lock), 26998);   /* never shorter */
@@ -33,11 +33,11 @@ TEST(an_extend_by_zero_is_by_the_expiry_as_acquired)
     dlock_options options = {.expiry_ms = 5000};
     assert_yes(dlock_acquire(factory, &lock, "key", &options), &lock);
     assert_int_equal(dlock_remaining_ms(&lock), 4948);
-    earth.now += 1000;
+    the_world.now += 1000;
     assert_yes(dlock_extend(&lock, 7000), &lock);
     assert_int_equal(earth.px, 7000);
     assert_int_equal(dlock_remaining_ms(&lock), 6928);
-    earth.now += 6000;
+    the_world.now += 6000;
     assert_yes(dlock_extend(&lock, 0), &lock);
     assert_int_equal(earth.px, 5000);
     assert_int_equal(dlock_remaining_ms(&lock), 4948);

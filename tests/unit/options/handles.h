@@ -11,15 +11,15 @@ TEST(a_held_handle_cannot_be_acquired_again)
     int before;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_true(snprintf(owner, sizeof owner, "%s", dlock_owner(&lock)) == DLOCKI_OWNER_LENGTH);
-    before = earth.network;
+    before = network_calls();
     assert_no(dlock_acquire(factory, &lock, "key", NULL), &lock, DLOCK_ARGUMENT);
     assert_no(dlock_acquire(factory, &lock, "another", NULL), &lock, DLOCK_ARGUMENT);
     assert_no(dlock_acquire(other, &lock, "another", NULL), &lock, DLOCK_ARGUMENT);
     assert_no(dlock_acquire(NULL, &lock, "another", NULL), &lock, DLOCK_ARGUMENT);
-    earth.now += 40000;   /* validity has ended, and it is in the books all the same */
+    the_world.now += 40000;   /* validity has ended, and it is in the books all the same */
     assert_no(dlock_acquire(factory, &lock, "key", NULL), &lock, DLOCK_ARGUMENT);
-    earth.now -= 40000;
-    assert_int_equal(earth.network, before);
+    the_world.now -= 40000;
+    assert_int_equal(network_calls(), before);
     assert_true(dlock_is_acquired(&lock));
     assert_int_equal(dlock_remaining_ms(&lock), 26998);
     assert_int_equal(dlock_fence(&lock), FENCE);
@@ -50,7 +50,7 @@ TEST(verbs_on_an_unused_handle_are_an_argument_and_nothing_is_sent)
         /* the second time after an acquire that was refused */
         assert_no(dlock_acquire(factory, &lock, "key", &options), &lock, DLOCK_ARGUMENT);
     }
-    assert_int_equal(earth.network, 0);
+    assert_int_equal(network_calls(), 0);
     /* the cancel above is not remembered */
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_yes(dlock_release(&lock), &lock);
@@ -65,12 +65,12 @@ TEST(a_second_release_is_lost_and_nothing_is_sent)
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_yes(dlock_release(&lock), &lock);
     check_holds_nothing(&lock);
-    before = earth.network;
+    before = network_calls();
     assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
     assert_no(dlock_extend(&lock, 0), &lock, DLOCK_LOST);
     assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
     check_holds_nothing(&lock);
-    assert_int_equal(earth.network, before);
+    assert_int_equal(network_calls(), before);
     dlock_forget(&lock);
     assert_no(dlock_release(&lock), &lock, DLOCK_ARGUMENT);
     close_world(factory);
@@ -83,13 +83,13 @@ TEST(a_forgotten_lock_is_not_given_back)
     dlock_lock lock = DLOCK_INIT;
     int before;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
-    before = earth.network;
+    before = network_calls();
     dlock_forget(&lock);
     check_holds_nothing(&lock);
     assert_code(&lock, DLOCK_OK);
     assert_no(dlock_release(&lock), &lock, DLOCK_ARGUMENT);
     close_world(factory);
-    assert_int_equal(earth.network, before);
+    assert_int_equal(network_calls(), before);
     assert_null(memmem(&lock, sizeof lock, "dl1-", 4));
 }
 
@@ -189,11 +189,11 @@ TEST(a_copied_handle_names_the_same_lock)
     assert_yes(dlock_extend(&copy, 0), &copy);
     assert_yes(dlock_release(&lock), &lock);
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
-    before = earth.network;
+    before = network_calls();
     check_holds_nothing(&copy);
     assert_no(dlock_release(&copy), &copy, DLOCK_LOST);
     assert_non_null(strstr(dlock_why(&copy)->text, "cop"));
-    assert_int_equal(earth.network, before);
+    assert_int_equal(network_calls(), before);
     assert_yes(dlock_release(&lock), &lock);
     close_world(factory);
 }
@@ -234,7 +234,7 @@ TEST(close_gives_back_what_is_held_and_the_handles_are_unused)
     before = earth.commands;
     close_world(factory);
     assert_int_equal(earth.commands, before + 3);
-    before = earth.network;
+    before = network_calls();
     for (i = 0; i < 3; i++) {
         check_holds_nothing(&locks[i]);
         assert_no(dlock_release(&locks[i]), &locks[i], DLOCK_ARGUMENT);
@@ -244,7 +244,7 @@ TEST(close_gives_back_what_is_held_and_the_handles_are_unused)
         dlocki_scope_end(&locks[i]);
         assert_null(memmem(&locks[i], sizeof locks[i], "dl1-", 4));
     }
-    assert_int_equal(earth.network, before);
+    assert_int_equal(network_calls(), before);
 }
 
 /* A second thread on the same handle while a call is under way. */
@@ -252,9 +252,10 @@ static dlock_lock *pending;
 static dlock_factory *pending_in;
 static int meddled;
 
-static void meddle(world *in)
+static void meddle(struct world *world)
 {
-    int before = in->network;
+    (void)world;
+    int before = network_calls();
     dlock_options options = {.no_fence = true};
     meddled++;
     assert_false(dlock_acquire(pending_in, pending, "another", &options));
@@ -266,7 +267,7 @@ static void meddle(world *in)
     assert_false(dlock_acquire_start(pending_in, pending, "another", &options, tell, NULL));
     assert_false(dlock_extend_start(pending, 0, tell, NULL));
     assert_false(dlock_release_start(pending, NULL, NULL));
-    assert_int_equal(in->network, before);
+    assert_int_equal(network_calls(), before);
     assert_memory_equal(record_of(pending)->_key, "key", 3);
 }
 
@@ -277,19 +278,20 @@ TEST(a_handle_with_a_call_under_way_takes_no_other)
     pending = &lock;
     pending_in = factory;
     meddled = 0;
-    earth.during_wait = meddle;
+    the_world.on_wait = meddle;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_true(meddled > 0);
     assert_int_equal(dlock_fence(&lock), FENCE);
     assert_int_equal(earth.asks, 1);
-    earth.during_wait = NULL;
+    the_world.on_wait = NULL;
     assert_yes(dlock_release(&lock), &lock);
     close_world(factory);
 }
 
-static void cancel_now(world *in)
+static void cancel_now(struct world *world)
 {
-    if (in->asks == 3) {
+    (void)world;
+    if (earth.asks == 3) {
         errno = EXDEV;
         dlock_cancel(pending);
         assert_int_equal(errno, EXDEV);
@@ -302,12 +304,12 @@ TEST(a_cancelled_acquire_ends_and_the_next_one_does_not)
     dlock_options options = {.wait_ms = DLOCK_FOREVER};
     dlock_lock lock = DLOCK_INIT;
     pending = &lock;
-    earth.during_wait = cancel_now;
+    the_world.on_wait = cancel_now;
     earth.granted_after = INT_MAX;
     assert_no(dlock_acquire(factory, &lock, "key", &options), &lock, DLOCK_CANCELLED);
     assert_int_equal(earth.asks, 3);
     check_holds_nothing(&lock);
-    earth.during_wait = NULL;
+    the_world.on_wait = NULL;
     earth.granted_after = 4;
     assert_yes(dlock_acquire(factory, &lock, "key", &options), &lock);
     assert_int_equal(earth.asks, 5);
@@ -326,8 +328,8 @@ TEST(a_child_may_not_use_its_parents_factory)
     dlock_stats stats;
     int before;
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
-    before = earth.network;
-    earth.pid++;
+    before = network_calls();
+    the_world.pid++;
     check_holds_nothing(&lock);
     assert_no(dlock_acquire(factory, &another, "key", NULL), &another, DLOCK_ARGUMENT);
     assert_non_null(strstr(dlock_why(&another)->text, "fork"));
@@ -349,11 +351,11 @@ TEST(a_child_may_not_use_its_parents_factory)
     memset(&stats, 0x55, sizeof stats);
     dlock_stats_get(factory, &stats);
     assert_int_equal(stats.held, 0);
-    assert_int_equal(earth.network, before);
-    earth.pid--;
+    assert_int_equal(network_calls(), before);
+    the_world.pid--;
     assert_true(dlock_is_acquired(&lock));   /* the parent's is unharmed */
-    earth.pid++;
+    the_world.pid++;
     dlock_forget(&lock);
     close_world(factory);
-    assert_int_equal(earth.network, before);
+    assert_int_equal(network_calls(), before);
 }

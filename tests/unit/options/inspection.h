@@ -57,7 +57,7 @@ TEST(a_break_says_whether_there_was_something_to_take)
     check_text(error.text, __FILE__, __LINE__);
     close_world(factory);
     factory = open_in_world(URL, NULL);
-    earth.unreachable = true;
+    the_world.address_count = 0;
     assert_false(dlock_break(factory, "key", 0, &error));
     assert_int_equal(error.code, DLOCK_UNREACHABLE);
     assert_false(dlock_inspect(factory, "key", 0, NULL, &error));

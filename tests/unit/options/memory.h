@@ -63,10 +63,10 @@ TEST(the_configs_alloc_and_free_are_used_and_balanced)
         dlock_config config = {.alloc = purse_alloc, .free = purse_free, .user = &ours};
         dlock_error error;
         dlock_factory *factory;
-        memset(&earth, 0, sizeof earth);
-        earth.no_random = ways[i].no_random;
-        earth.no_wake_fd = ways[i].no_wake_fd;
-        factory = dlocki_open_in(&kernel, &earth, ways[i].url, &config, &error);
+        earth_begin();
+        the_world.no_random = ways[i].no_random;
+        the_world.no_descriptors = ways[i].no_wake_fd;
+        factory = dlocki_open_in(&fake_kernel, &the_world, ways[i].url, &config, &error);
         assert_int_equal(factory != NULL, ways[i].code == DLOCK_OK);
         assert_int_equal(error.code, ways[i].code);
         assert_int_equal(error.os_errno, ways[i].os_errno);
@@ -81,8 +81,8 @@ TEST(the_configs_alloc_and_free_are_used_and_balanced)
         dlock_close(factory);
         assert_int_equal(ours.given_back, ours.taken);
         assert_int_equal(ours.dirty, 0);
-        assert_int_equal(earth.wake_fds, 0);
-        assert_int_equal(earth.network, 0);
+        assert_int_equal(the_world.open_wakes, 0);
+        assert_int_equal(network_calls(), 0);
     }
 }
 
@@ -112,18 +112,18 @@ TEST(sentinels_and_replicas_take_three_pieces_of_memory)
     struct pieces pieces;
     dlock_config config = {
         .replicas = 1, .alloc = piece_alloc, .free = piece_free, .user = &pieces};
-    memset(&earth, 0, sizeof earth);
+    earth_begin();
     for (int refused = 0; refused <= 4; refused++) {
         dlock_factory *factory;
         dlock_error error;
         pieces = (struct pieces){.refused = refused};
-        factory = dlocki_open_in(&kernel, &earth, "sentinel://host/name", &config, &error);
+        factory = dlocki_open_in(&fake_kernel, &the_world, "sentinel://host/name", &config, &error);
         assert_int_equal(factory != NULL, refused == 0);
         assert_int_equal(error.code, refused == 0 ? DLOCK_OK : DLOCK_MEMORY);
         assert_int_equal(pieces.taken, refused == 0 ? 4 : refused);
         dlock_close(factory);
         assert_int_equal(pieces.out, 0);
-        assert_int_equal(earth.wake_fds, 0);
+        assert_int_equal(the_world.open_wakes, 0);
     }
 }
 
@@ -131,10 +131,10 @@ TEST(who_has_a_password_for_sentinels_needs_a_url_with_some)
 {
     static const dlock_config configs[] = {{.sentinel_username = "me"},
                                            {.sentinel_password = "pw"}};
-    memset(&earth, 0, sizeof earth);
+    earth_begin();
     for (size_t i = 0; i < COUNT(configs); i++) {
         dlock_error error;
-        assert_null(dlocki_open_in(&kernel, &earth, URL, &configs[i], &error));
+        assert_null(dlocki_open_in(&fake_kernel, &the_world, URL, &configs[i], &error));
         assert_int_equal(error.code, DLOCK_ARGUMENT);
         assert_non_null(strstr(error.text, "sentinels"));
     }

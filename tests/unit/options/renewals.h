@@ -15,7 +15,7 @@ static void note_loss(dlock_lock *lock, void *user)
     is->code = dlock_why(lock)->code;
     is->acquired = dlock_is_acquired(lock);
     is->lock = lock;
-    is->at = earth.now;
+    is->at = the_world.now;
 }
 
 /* Starts and waits until it is ours. */
@@ -37,16 +37,16 @@ TEST(auto_renew_renews_until_it_is_given_back)
     int began_with = threads();
     int before;
     acquire_in_loop(factory, &lock, &options);
-    assert_int_equal(earth.now, 1000000);
+    assert_int_equal(the_world.now, 1000000);
     TURN_UNTIL(factory, earth.extends >= 100)
     /* at a quarter of the lease, and up to a sixteenth earlier: many are renewed together */
-    assert_in_range(earth.now, 1000000 + 100 * (2250 - 562), 1000000 + 100 * 2250);
+    assert_in_range(the_world.now, 1000000 + 100 * (2250 - 562), 1000000 + 100 * 2250);
     assert_int_equal(earth.px, 9000);
     assert_true(dlock_remaining_ms(&lock) > 5000);
     assert_code(&lock, DLOCK_OK);
     assert_yes(dlock_release(&lock), &lock);
     before = earth.extends;
-    earth.now += 100000;
+    the_world.now += 100000;
     loop_process(factory);
     assert_int_equal(earth.extends, before);
     close_world(factory);
@@ -63,7 +63,7 @@ TEST(a_named_lease_is_not_renewed_and_max_hold_ms_means_nothing)
     acquire_in_loop(factory, &lock, &options);
     assert_int_equal(dlock_remaining_ms(&lock), 29698);
     TURN_UNTIL(factory, loss.count >= 1)   /* it is told all the same when its time has come */
-    assert_int_equal(earth.now, 1000000 + 29698);
+    assert_int_equal(the_world.now, 1000000 + 29698);
     assert_int_equal(earth.extends, 0);
     assert_no(dlock_release(&lock), &lock, DLOCK_LOST);
     close_world(factory);

@@ -47,11 +47,11 @@ TEST(a_bad_option_is_an_argument_and_nothing_is_sent)
         }
         assert_code(&lock, DLOCK_ARGUMENT);
         assert_non_null(strstr(dlock_why(&lock)->text, bad_options[i].name));
-        assert_int_equal(earth.network, 0);
+        assert_int_equal(network_calls(), 0);
         check_holds_nothing(&lock);
     }
     close_world(factory);
-    assert_int_equal(earth.network, 0);
+    assert_int_equal(network_calls(), 0);
     assert_int_equal(threads(), before);   /* not even one for renewals */
 }
 
@@ -74,7 +74,7 @@ TEST(a_refused_start_is_not_told_to_done)
     assert_no(dlock_release_start(&lock, tell, &told), &lock, DLOCK_ARGUMENT);
     assert_no(dlock_release_start(&lock, NULL, NULL), &lock, DLOCK_ARGUMENT);
     loop_process(factory);
-    assert_int_equal(earth.network, 0);
+    assert_int_equal(network_calls(), 0);
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
     assert_no(dlock_extend_start(&lock, 2, tell, &told), &lock, DLOCK_ARGUMENT);
     assert_no(dlock_extend_start(&lock, 0, NULL, &told), &lock, DLOCK_ARGUMENT);
@@ -119,7 +119,7 @@ static void check_no_look(dlock_factory *factory, const char *key, size_t length
     assert_false(dlock_break(factory, key, length, &error));
     assert_int_equal(error.code, DLOCK_ARGUMENT);
     check_text(error.text, __FILE__, __LINE__);
-    assert_int_equal(earth.network, 0);
+    assert_int_equal(network_calls(), 0);
 }
 
 TEST(a_bad_key_is_an_argument_and_nothing_is_sent)
@@ -138,7 +138,7 @@ TEST(a_bad_key_is_an_argument_and_nothing_is_sent)
     memset(longer, 'k', sizeof longer);
     longer[DLOCK_KEY_MAX + 1] = 0;
     assert_no(dlock_acquire(factory, &lock, longer, NULL), &lock, DLOCK_ARGUMENT);
-    assert_int_equal(earth.network, 0);
+    assert_int_equal(network_calls(), 0);
     longer[DLOCK_KEY_MAX] = 0;
     assert_yes(dlock_acquire(factory, &lock, longer, NULL), &lock);
     assert_yes(dlock_release(&lock), &lock);
@@ -236,7 +236,7 @@ TEST(a_value_at_its_limit_is_taken_as_it_is)
     for (i = 0; i < COUNT(good_options) * COUNT(clocks); i++) {
         const dlock_options *options = &good_options[i % COUNT(good_options)].options;
         dlock_lock lock = DLOCK_INIT;
-        earth.now = clocks[i / COUNT(good_options)];
+        the_world.now = clocks[i / COUNT(good_options)];
         assert_yes(dlock_acquire(factory, &lock, "key", options), &lock);
         assert_int_equal(earth.px, good_options[i % COUNT(good_options)].px);
         assert_int_equal(dlock_remaining_ms(&lock),
@@ -244,13 +244,13 @@ TEST(a_value_at_its_limit_is_taken_as_it_is)
         assert_true(dlock_is_acquired(&lock));
         assert_false(dlock_is_degraded(&lock));
         assert_int_equal(dlock_fence(&lock), options->no_fence ? 0 : FENCE);
-        earth.now = dlocki_plus(earth.now, dlock_remaining_ms(&lock) - 1);
+        the_world.now = dlocki_plus(the_world.now, dlock_remaining_ms(&lock) - 1);
         assert_int_equal(dlock_remaining_ms(&lock), 1);
         assert_true(dlock_is_acquired(&lock));
-        earth.now++;
+        the_world.now++;
         assert_int_equal(dlock_remaining_ms(&lock), 0);
         assert_false(dlock_is_acquired(&lock));
-        earth.now += 1000;
+        the_world.now += 1000;
         assert_int_equal(dlock_remaining_ms(&lock), 0);   /* and never below */
         assert_yes(dlock_release(&lock), &lock);
     }
@@ -284,14 +284,14 @@ TEST(the_longest_wait_is_not_the_shortest)
         int64_t longest = 4 * ((options.retry_delay_ms > 0 ? options.retry_delay_ms : 250) +
                                (int64_t)options.retry_jitter_ms);
         options.no_queue = true;
-        earth.now = began;
+        the_world.now = began;
         earth.asks = 0;
         earth.granted_after = 4;
         assert_yes(dlock_acquire(factory, &lock, "key", &options), &lock);
         assert_int_equal(earth.asks, 5);
-        assert_true(earth.now - began >= 4 * 50 && earth.now - began <= longest);
+        assert_true(the_world.now - began >= 4 * 50 && the_world.now - began <= longest);
         if (options.retry_jitter_ms == 0 && options.retry_delay_ms > 0) {
-            assert_int_equal(earth.now - began, longest);
+            assert_int_equal(the_world.now - began, longest);
         }
         assert_yes(dlock_release(&lock), &lock);
     }
@@ -317,7 +317,7 @@ TEST(who_stands_in_line_rests_unless_his_attempts_are_counted)
         assert_int_equal(earth.asks, 5);
         assert_int_equal(earth.tickets, 4);
         assert_int_equal(earth.subscriptions, 1);
-        assert_in_range(earth.now - 1000000, 3 * least, 3 * most);
+        assert_in_range(the_world.now - 1000000, 3 * least, 3 * most);
         assert_yes(dlock_release(&lock), &lock);
         assert_int_equal(earth.tickets_back, 0);   /* the script took it */
         close_world(factory);
@@ -333,10 +333,10 @@ TEST(a_wait_ends_when_it_must_whatever_the_clock_says)
         dlock_factory *factory = open_in_world(URL, NULL);
         dlock_lock lock = DLOCK_INIT;
         options.no_queue = i % 2 == 1;
-        earth.now = clocks[i / 2];
+        the_world.now = clocks[i / 2];
         earth.granted_after = INT_MAX;
         assert_no(dlock_acquire(factory, &lock, "key", &options), &lock, DLOCK_TIMEOUT);
-        assert_int_equal(earth.now - clocks[i / 2], 1000);
+        assert_int_equal(the_world.now - clocks[i / 2], 1000);
         assert_int_equal(earth.asks, options.no_queue ? 4 : 5);
         check_holds_nothing(&lock);
         close_world(factory);
@@ -358,7 +358,7 @@ TEST(near_the_end_of_time_nothing_can_be_promised)
     for (i = 0; i < COUNT(clocks) * COUNT(options); i++) {
         dlock_factory *factory = open_in_world(URL, NULL);
         dlock_lock lock = DLOCK_INIT;
-        earth.now = clocks[i / COUNT(options)];
+        the_world.now = clocks[i / COUNT(options)];
         (void)dlock_acquire(factory, &lock, "key", &options[i % COUNT(options)]);
         assert_false(dlock_is_acquired(&lock));
         assert_int_equal(dlock_remaining_ms(&lock), 0);
@@ -386,7 +386,7 @@ TEST(without_a_clock_calls_end_and_nothing_is_ours)
         if (held) {
             assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
         }
-        earth.now = INT64_MAX;
+        the_world.now = INT64_MAX;
         if (!held) {
             (void)dlock_acquire(factory, &lock, "key", &options[i]);
         }

@@ -8,7 +8,7 @@ TEST(no_queue_polls_and_never_subscribes)
     earth.granted_after = 5;
     assert_yes(dlock_acquire(factory, &lock, "key", &options), &lock);
     assert_int_equal(earth.asks, 6);
-    assert_int_equal(earth.now, 1000000 + 5 * 300);
+    assert_int_equal(the_world.now, 1000000 + 5 * 300);
     assert_int_equal(earth.tickets, 0);
     assert_int_equal(earth.subscriptions, 0);
     assert_int_equal(factory->node.inbox.state, DLOCKI_LINK_DOWN);
@@ -55,7 +55,7 @@ TEST(retries_are_as_many_as_were_asked_for)
             earth.granted_after = INT_MAX;
             assert_no(dlock_acquire(factory, &lock, "key", &options), &lock, DLOCK_BUSY);
             assert_int_equal(earth.asks, count + 1 + !no_queue);   /* and the one for the ticket */
-            assert_int_equal(earth.now, 1000000 + count * 100);
+            assert_int_equal(the_world.now, 1000000 + count * 100);
             close_world(factory);
             assert_int_equal(earth.tickets_back, !no_queue);
         }

@@ -125,6 +125,10 @@ static inline void server_execute(struct world *world, struct fake_socket *socke
     const struct script *script = world->server_count == 0 ? request_script(request) : NULL;
     struct model_reply *reply = &world->reply;
     reply->length = 0;
+    if (world->stand_in != NULL) {
+        world->stand_in(world, socket, request);
+        return;
+    }
     if (seen->kind == DLOCKI_COMMAND_AUTH) {
         server_authenticate(world, socket, request);
         return;

@@ -123,6 +123,8 @@ struct world {
     int most_spins;
     void (*on_wait)(struct world *world);
     void (*judge)(struct world *world);   /* runs whenever world_sleep lets time pass */
+    /* Replies in place of the model, with reply_say. NULL: the model runs each command. */
+    void (*stand_in)(struct world *world, const struct fake_socket *, const struct request *);
     /* Is there something to read? NULL: as the sockets say, for nothing stands above them. */
     bool (*readable)(struct world *world, int fd);
     dlock_lock *lock; /* for on_wait                                                    */
