@@ -145,6 +145,7 @@ static void late_case(void)
     const dlock_config config = {
         .alloc = late_alloc, .free = late_free, .on_event = late_event, .user = &late};
     network->mock.serve = late_serve;
+    network->mock.readable_at = late_readable_at;
     late.factory = mock_open(&network->mock, &kernel, late_url, &config);
     network->factory = late.factory;
     late.servers.is_cut_off = strchr(late_url, '+') != NULL && dice_one_in(2);

@@ -149,8 +149,9 @@ static bool late_is_unheard(void *context, int fd)
     return late_socket_of(context, mock_link_of(context, fd))->is_dead;
 }
 
-static FUZZ_PLAIN int64_t late_readable_at(const struct late_socket *socket)
+static FUZZ_PLAIN int64_t late_readable_at(struct mock *mock, const struct mock_link *link)
 {
+    const struct late_socket *socket = late_socket_of(mock, link);
     if (socket->shaken_at != 0 && !socket->is_secure) {
         return socket->shaken_at;
     }
@@ -163,10 +164,11 @@ static long late_receive(void *context, int fd, void *bytes, size_t room)
         return -EAGAIN;
     }
 
-    struct late_socket *socket = late_socket_of(context, mock_link_of(context, fd));
-    const int64_t now = ((const struct mock *)context)->world.now;
+    struct mock *mock = (struct mock *)context;
+    const struct mock_link *link = mock_link_of(mock, fd);
+    struct late_socket *socket = late_socket_of(mock, link);
     size_t count = 0;
-    while (count < room && socket->count > 0 && late_readable_at(socket) <= now) {
+    while (count < room && socket->count > 0 && late_readable_at(mock, link) <= mock->world.now) {
         struct late_piece *piece = &socket->pieces[socket->first];
         const size_t part = piece->length < room - count ? piece->length : room - count;
         piece->length -= part;
@@ -183,41 +185,10 @@ static long late_receive(void *context, int fd, void *bytes, size_t room)
     return count > 0 ? mock_receive(context, fd, bytes, count) : -EAGAIN;
 }
 
-/* Sets the events that a descriptor has now, and returns when it next has one. */
-static FUZZ_PLAIN int64_t late_poll(struct late_network *network, struct pollfd *one)
+static int late_wait(void *context, struct pollfd *fds, int count, int timeout_ms)
 {
-    one->revents = 0;
-    if (one->fd < 0 || one->fd == dialogue_wake_fd(network)) {
-        return DLOCKI_NEVER;
-    }
-
-    const int64_t now = network->mock.world.now;
-    const int64_t at = late_readable_at(late_socket_of(network, mock_link_of(network, one->fd)));
-    one->revents = (short)(one->events & (at <= now ? POLLIN | POLLOUT : POLLOUT));
-    if (one->revents != 0) {
-        return now;
-    }
-    return (one->events & POLLIN) != 0 ? at : DLOCKI_NEVER;
-}
-
-static FUZZ_PLAIN int late_wait(void *context, struct pollfd *fds, int count, int timeout_ms)
-{
-    struct late_network *network = (struct late_network *)context;
-    struct dialogue *world = &network->mock.world;
-    FUZZ_CHECK(timeout_ms >= 0 && world->spins++ < DIALOGUE_SPINS);
-    late_sockets_check(network);
-
-    int64_t until = world->now + timeout_ms;
-    for (int i = 0; i < count; i++) {
-        until = dlocki_least(until, late_poll(network, &fds[i]));
-    }
-    world->now = until;
-
-    int ready = 0;
-    for (int i = 0; i < count; i++) {
-        ready += late_poll(network, &fds[i]) == until;
-    }
-    return ready;
+    late_sockets_check((const struct late_network *)context);
+    return mock_wait(context, fds, count, timeout_ms);
 }
 
 /* Most systems have TLS here, and can tell a dead path from a slow server. */

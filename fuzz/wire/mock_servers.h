@@ -29,6 +29,8 @@ struct mock {
     struct mock_link links[DIALOGUE_LINKS];
     /* Replies to a command. `letter` is that of fuzz/wire/exchanges.h. */
     void (*serve)(struct mock *, struct mock_link *, const struct fuzz_reply *words, char letter);
+    /* When the next bytes arrive; NULL: they take no time. */
+    int64_t (*readable_at)(struct mock *, const struct mock_link *);
 };
 
 static char mock_said[DIALOGUE_LINKS][MOCK_SAID];   /* too large to clear for each case */
@@ -144,24 +146,41 @@ static void mock_close(void *context, int fd)
     }
 }
 
+/* Sets the events that a descriptor has now, and returns when it next has one. */
+static FUZZ_PLAIN int64_t mock_poll(struct mock *mock, struct pollfd *one)
+{
+    one->revents = 0;
+    if (one->fd < 0 || one->fd == dialogue_wake_fd(mock)) {
+        return DLOCKI_NEVER;
+    }
+
+    const struct mock_link *link = mock_link_of(mock, one->fd);
+    const int64_t now = mock->world.now;
+    const int64_t at_once = link->length > 0 || link->is_cut ? now : DLOCKI_NEVER;
+    const int64_t at = mock->readable_at != NULL ? mock->readable_at(mock, link) : at_once;
+    one->revents = (short)(one->events & (at <= now ? POLLIN | POLLOUT : POLLOUT));
+    if (one->revents != 0) {
+        return now;
+    }
+    return (one->events & POLLIN) != 0 ? at : DLOCKI_NEVER;
+}
+
 /* Time passes only while nothing is ready. */
-static int mock_wait(void *context, struct pollfd *fds, int count, int timeout_ms)
+static FUZZ_PLAIN int mock_wait(void *context, struct pollfd *fds, int count, int timeout_ms)
 {
     struct mock *mock = (struct mock *)context;
     FUZZ_CHECK(timeout_ms >= 0 && mock->world.spins++ < DIALOGUE_SPINS);
 
+    int64_t until = mock->world.now + timeout_ms;
+    for (int i = 0; i < count; i++) {
+        until = dlocki_least(until, mock_poll(mock, &fds[i]));
+    }
+    mock->world.now = until;
+
     int ready = 0;
     for (int i = 0; i < count; i++) {
-        fds[i].revents = 0;
-        if (fds[i].fd >= 0 && fds[i].fd != dialogue_wake_fd(context)) {
-            const struct mock_link *link = mock_link_of(context, fds[i].fd);
-            const int readable = link->length > 0 || link->is_cut ? POLLIN : 0;
-            fds[i].revents = (short)(fds[i].events & (POLLOUT | readable));
-        }
-        ready += fds[i].revents != 0;
+        ready += mock_poll(mock, &fds[i]) == until;
     }
-
-    mock->world.now += ready == 0 ? timeout_ms : 0;
     return ready;
 }
 
