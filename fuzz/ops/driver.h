@@ -181,7 +181,7 @@ static void ops_end(struct ops *ops)
     world->fault_count = 0;
     server_goes_on(world);
     while (ops->leaves_debts && ops_has_bounded_call(ops)) {
-        ops_tick(ops, DLOCKI_NEVER);
+        ops_tick(ops, world->now + 1000);
     }
     if (ops->leaves_debts) {
         world_sleep(world, PAUSE_MS);
