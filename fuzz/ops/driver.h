@@ -220,7 +220,7 @@ static void ops_tune(struct ops *ops, struct fuzz_input *input)
     ops->world->newest_first = (how & 6) == 6;
     ops->world->one_byte = how >= 248 && (ops->config & SECURED) == 0;
     ops->setup.client_name = how % 3 == 0 ? "me" : NULL;
-    ops->leaves_debts = (how & 8) == 0;
+    ops->leaves_debts = (how & 24) != 8;
 }
 
 /* Makes a world from the first bytes: its set-up, its seed, and those of ops_tune. */
