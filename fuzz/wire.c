@@ -2,7 +2,7 @@
  * replies follow; what comes on an inbox; a command that is to be written; or, after a '#', a
  * dialogue with a whole factory, as fuzz/wire/dialogue.h describes it. After "#=" or "#-" come the
  * lines of fuzz/wire/pieces.h. After "#%", "#*", "#@" and "#/" come the dice of scenes.h,
- * listing_model.h, trust_model.h and late_model.h in fuzz/wire. The input may have repetitions: see
+ * listing_model.h, dns_model.h and late_model.h in fuzz/wire. The input may have repetitions: see
  * fuzz_expand.
  *
  * A stream of replies has to be judged the same however it is cut, and each reply the same as if it
@@ -18,7 +18,7 @@
 #include "fuzz/wire/retype.h"
 #include "fuzz/wire/scenes.h"
 #include "fuzz/wire/stalls.h"
-#include "fuzz/wire/trust_model.h"
+#include "fuzz/wire/dns_model.h"
 
 enum { REPLIES = 64 };   /* of one stream, which are compared */
 
@@ -577,8 +577,8 @@ static void factory_try(struct fuzz_input input)
     } else if (sign == '*') {
         dice_repeat(rest, listing_case, 1, MODEL_CASES);
     } else if (sign == '@') {
-        dice_repeat(rest, trust_case, 1, MODEL_CASES);
-        dice_repeat(rest, trust_password_case, 1, MODEL_CASES);
+        dice_repeat(rest, dns_case, 1, MODEL_CASES);
+        dice_repeat(rest, dns_password_case, 1, MODEL_CASES);
     } else if (sign == '/') {
         late_try(rest);
     } else {

@@ -13,7 +13,6 @@ struct voter {
     int master_port;
     int epoch;               /* -1 = unknown                          */
     int asked_at;
-    bool is_confirmed;
 };
 
 static inline const char *voter_id(void)
@@ -35,13 +34,11 @@ static inline struct voter voter_connect(dlocki_sentinel *sentinel, int number, 
     voter.master_port = 1 + dice(2);
     voter.epoch = dice(4) - 1;
     voter.asked_at = dice(2);
-    voter.is_confirmed = dice_one_in(2);
 
     snprintf(sentinel->id, sizeof sentinel->id, "%s", voter.former_id);
     sentinel->address.length = sizeof(struct sockaddr_in);
     memset(&sentinel->address.at, number, sentinel->address.length);
     sentinel->link.state = DLOCKI_LINK_OPEN;
-    sentinel->link.connection.doubts = voter.is_confirmed ? 0 : DLOCKI_UNCONFIRMED;
 
     struct draft draft = {0};
     plain_bulk(&draft, voter.id);
@@ -65,41 +62,11 @@ static inline bool voter_is_repeated(const struct voter *all, const struct voter
     bool is_repeated = false;
     for (const struct voter *other = all; other < all + VOTERS; other++) {
         const bool has_same_id = voter->id[0] != 0 && strcmp(voter->id, other->id) == 0;
-        const bool is_proof = (voter->is_confirmed && other->is_confirmed) ||
-                              voter->master_port == other->master_port;
         const int lead = 4 * (other->epoch - voter->epoch) +
                          2 * (other->asked_at - voter->asked_at) + (other < voter);
-        is_repeated = is_repeated || (has_same_id && is_proof && lead > 0);
+        is_repeated = is_repeated || (has_same_id && lead > 0);
     }
     return is_repeated;
-}
-
-static inline bool voter_is_refuted(const struct voter *all, const struct voter *voter)
-{
-    const bool is_new_process =
-        voter->id[0] != 0 && voter->former_id[0] != 0 && strcmp(voter->id, voter->former_id) != 0;
-    bool is_refuted = is_new_process && voter->master_port != VOTES_OWN_PORT;
-    for (const struct voter *other = all; other < all + VOTERS; other++) {
-        const bool contradicts = other->is_confirmed && other->master_port != voter->master_port;
-        is_refuted |= contradicts && voter->epoch >= 0 && other->epoch >= voter->epoch;
-    }
-    return is_refuted;
-}
-
-static inline bool voter_is_superseded(const struct voter *all, const struct voter *voter)
-{
-    int confirmed = -1;
-    int unconfirmed = -1;   /* of the votes for the same master */
-    for (const struct voter *other = all; other < all + VOTERS; other++) {
-        if (other->is_confirmed && other->epoch > confirmed) {
-            confirmed = other->epoch;
-        }
-        if (!other->is_confirmed && other->master_port == voter->master_port &&
-            other->epoch > unconfirmed) {
-            unconfirmed = other->epoch;
-        }
-    }
-    return voter->epoch >= 0 && voter->epoch < confirmed && confirmed <= unconfirmed;
 }
 
 static inline void votes_void_check(dlocki_node *node, const struct voter *all)
@@ -108,9 +75,7 @@ static inline void votes_void_check(dlocki_node *node, const struct voter *all)
     dlocki_votes_sift(node);
     for (const struct voter *voter = all; voter < all + VOTERS; voter++) {
         const bool is_repeated = voter_is_repeated(all, voter);
-        const bool is_outdated =
-            voter->is_confirmed ? voter_is_superseded(all, voter) : voter_is_refuted(all, voter);
-        FUZZ_CHECK(voter->sentinel->is_void == (is_repeated || is_outdated));
+        FUZZ_CHECK(voter->sentinel->is_void == is_repeated);
         processes += !is_repeated;
     }
     FUZZ_CHECK(node->sentinels->count == processes);

@@ -1,6 +1,6 @@
-/* The servers of fuzz/wire/trust_model.h, and the one name that leads to them. */
-#ifndef FUZZ_TRUST_SERVERS_H
-#define FUZZ_TRUST_SERVERS_H
+/* The servers of fuzz/wire/dns_model.h, and the one name that leads to them. */
+#ifndef FUZZ_DNS_SERVERS_H
+#define FUZZ_DNS_SERVERS_H
 
 #include "fuzz/wire/mock_servers.h"
 
@@ -31,14 +31,12 @@ struct sites {
     struct mock mock;
     struct site all[MOCK_ADDRESSES];
     bool have_ids;
-    bool may_hold;        /* the client holds a lock, or owes its release         */
     const char *name;     /* a digit for each of its addresses; "" = lookups fail */
     bool has_no_thread;   /* so each lookup blocks                                */
     int64_t lookup_ms;
     int64_t lookup_began_at;
     char owners[MOCK_ADDRESSES][DLOCKI_OWNER_LENGTH];   /* of the key "held", on each server */
     int64_t subscribed_at[DIALOGUE_LINKS];              /* the `opened_at` of that connection */
-    bool is_known[MOCK_ADDRESSES];   /* a lookup has once led to this server */
     int granted_by;                  /* the server of the last grant         */
     int granted_at;                  /* and its address                      */
 };
@@ -201,16 +199,13 @@ static inline const char *site_error(enum site_kind kind, bool is_about_lock)
     return is_about_lock && for_locks[kind] != NULL ? for_locks[kind] : for_all[kind];
 }
 
-/* Whatever has happened, a server to which no lookup has ever led must get no acquire. An address
- * that no recent lookup has given gets the password only for a lock. */
+/* Whatever has happened, an address that no recent lookup has given must get no command. */
 static void site_serve(struct mock *mock, struct mock_link *link, const struct fuzz_reply *words,
                        char letter)
 {
     struct sites *sites = (struct sites *)(void *)mock;
     const struct site *site = &sites->all[link->address];
-    sites->is_known[site->server] |= site_is_listed(sites, link);
-    FUZZ_CHECK(letter != 'a' || sites->is_known[site->server]);
-    FUZZ_CHECK(!fuzz_word_is(words, 0, "AUTH") || site_is_listed(sites, link) || sites->may_hold);
+    FUZZ_CHECK(site_is_listed(sites, link));
 
     const bool is_about_lock = strchr("aer", letter) != NULL;
     const char *error = site_error(site->kind, is_about_lock);
@@ -227,4 +222,4 @@ static void site_serve(struct mock *mock, struct mock_link *link, const struct f
     }
 }
 
-#endif /* FUZZ_TRUST_SERVERS_H */
+#endif /* FUZZ_DNS_SERVERS_H */
