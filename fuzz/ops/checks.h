@@ -157,9 +157,10 @@ static void place_released(struct place *place, bool answer)
     const bool is_known = !ops->excused[place->key] && (ops->config & SCRIPTLESS) == 0;
     FUZZ_CHECK(!answer || place->is_given_back || !is_known);
 
-    /* A refused release is not owed: trying again would not help, and the lock expires. */
-    if (dlock_why(&place->lock)->code == DLOCK_REFUSED) {
+    /* A release that the server has refused is not owed: trying again would not help. */
+    if (ops->refuses && dlock_why(&place->lock)->code == DLOCK_REFUSED) {
         world_strike(ops->world, place->owner);
+        place->is_given_back = true;
         ops->lapses |= place->options.holders != 0 || place->options.label != NULL;
     }
 }
