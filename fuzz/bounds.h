@@ -27,10 +27,12 @@ struct fuzz_member {
 
 /* NOLINTBEGIN(bugprone-macro-parentheses): the name of a member can have none */
 #define FUZZ_MEMBER(type, name, first, inner, is_sound) \
-    { \
-#type "." #name, offsetof(type, name), sizeof((type *)0)->name, sizeof((type *)0)->first, \
-            inner, is_sound \
-    }
+    {#type "." #name, \
+     offsetof(type, name), \
+     sizeof((type *)0)->name, \
+     sizeof((type *)0)->first, \
+     inner, \
+     is_sound}
 #define FUZZ_BYTES(type, name) FUZZ_MEMBER(type, name, name, NULL, NULL)
 #define FUZZ_STRING(type, name) FUZZ_MEMBER(type, name, name, NULL, fuzz_ends_with_nul)
 #define FUZZ_STRINGS(type, name) FUZZ_MEMBER(type, name, name[0], NULL, fuzz_ends_with_nul)
@@ -124,8 +126,7 @@ struct fuzz_buffer {
     int line;
 };
 
-#define FUZZ_IS_BYTES(p) \
-    _Generic((p), char * : 1, const char * : 1, unsigned char * : 1, default : 0)
+#define FUZZ_IS_BYTES(p) _Generic((p), char *: 1, const char *: 1, unsigned char *: 1, default: 0)
 #define FUZZ_IS_ARRAY(p) (!__builtin_types_compatible_p(__typeof__(p), __typeof__(1 ? (p) : 0)))
 #define FUZZ_BUFFER(p) \
     (&(const struct fuzz_buffer){p, \

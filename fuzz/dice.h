@@ -84,9 +84,9 @@ static inline __attribute__((format(printf, 2, 3))) void draft_add(struct draft 
 #define DRAFT_CHECK(draft, condition) \
     ((condition) ? (void)0 : draft_fail(draft, __FILE__, __LINE__, __func__, #condition))
 
-static inline __attribute__((noreturn)) void draft_fail(const struct draft *draft, const char *file,
-                                                        int line, const char *function,
-                                                        const char *what)
+static inline
+    __attribute__((noreturn)) void draft_fail(const struct draft *draft, const char *file, int line,
+                                              const char *function, const char *what)
 {
     fprintf(stderr, "the case: %s\n", draft->text);
     fuzz_fail(file, line, function, what);

@@ -521,11 +521,22 @@ static inline int fake_wait(void *world, struct pollfd *fds, int count, int time
 
 #define FAKE_KERNEL_TABLE \
     { \
-        .now = fake_now, .random = fake_random, .pid = fake_pid, .wake_fd = fake_wake_fd, \
-        .resolve = fake_resolve, .connect = fake_connect, .connected = fake_connected, \
-        .send = fake_send, .receive = fake_receive, .close = fake_close, .wait = fake_wait, \
-        .set_open = fake_set_open, .set_watch = fake_set_watch, .timer_open = fake_timer_open, \
-        .timer_set = fake_timer_set, .abort = fake_abort, \
+        .now = fake_now, \
+        .random = fake_random, \
+        .pid = fake_pid, \
+        .wake_fd = fake_wake_fd, \
+        .resolve = fake_resolve, \
+        .connect = fake_connect, \
+        .connected = fake_connected, \
+        .send = fake_send, \
+        .receive = fake_receive, \
+        .close = fake_close, \
+        .wait = fake_wait, \
+        .set_open = fake_set_open, \
+        .set_watch = fake_set_watch, \
+        .timer_open = fake_timer_open, \
+        .timer_set = fake_timer_set, \
+        .abort = fake_abort, \
     }
 
 #ifdef WORLD_SHARED
