@@ -15,7 +15,8 @@ inline bool draw(const std::string &path, const char *size, const std::function<
         return true;
     }
 
-    FILE *gnuplot = popen("gnuplot", "we"); /* NOLINT(cert-env33-c): the command is a constant */
+    /* NOLINTNEXTLINE(bugprone-command-processor): the command is a constant */
+    FILE *gnuplot = popen("gnuplot", "we");
     if (gnuplot == nullptr) {
         return false;
     }

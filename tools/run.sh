@@ -152,9 +152,6 @@ perform() {
     is_command=
     case $name in *:) is_command=yes name=${name%:} program=${program#*: } ;; esac
     case ${program%% *} in *.sh) program="sh $program" ;; esac
-    case ${program%% *} in
-    */tsan/* | *[-/]tsan) program="sh $(dirname "$0")/make/fixed_addresses.sh $program" ;;
-    esac
     name=${step:+$step/}$name
     log=$directory/$name.log
     limit=${TEST_LIMIT:-$(stretched "$patience")}

@@ -8,17 +8,16 @@ AS_CXX = $(patsubst own,$(CXX),$(subst clang,$(CLANGXX),$(subst gcc,g++,$(call P
     -std=c++$(call PIECE,2)
 CXX_SUITE = $(Q)mkdir -p $(@D)/deps; echo '  CXX  $@'; $(AS_CXX) $(OUR_FLAGS) -Werror \
     -MF $(@D)/deps/$(@F).d $($(call PIECE,3)_FLAGS) -g1 $(HIREDIS_CFLAGS) -o $@ \
-    $(if $(filter %-asan,$*),$(NO_PIE)) $(filter %.cc %.o,$^) $(call LIBS_OF,debug,support)
+    $(filter %.cc %.o,$^) $(call LIBS_OF,debug,support)
 build/cxx/%.o: tests/cxx/implementation.c | deps $(LUA_HEADER)
 	@mkdir -p $(@D); echo '  CC   $@'
 	$(Q)$(AS_C) $(OUR_FLAGS) $($(call PIECE,2)_FLAGS) $(HIREDIS_CFLAGS) -c -o $@ $<
 .SECONDEXPANSION:
 build/cxx/test_cxx_bare-%: tests/cxx/test_cxx_bare.cc $$(call OBJECTS,debug,support)
 	$(CXX_SUITE) -fno-exceptions -fno-rtti
-# clang 14 cannot compile an inline coroutine with -fsanitize=function.
 build/cxx/test_cxx-%: tests/cxx/test_cxx.cc $$(call OBJECTS,debug,support) \
     build/cxx/$$(call PIECE,1)-$$(call PIECE,3).o
-	$(CXX_SUITE) $(if $(filter clang-20-asan,$*),-fno-sanitize=function)
+	$(CXX_SUITE)
 
 $(call TARGET,test-cxx,$(CXX_SUITES) support gcc=gcc g++=g++ $(NEEDS_clang_rt) $(NEEDS_redis))
 test-cxx:  ## test the C++ layer with gcc and clang, and sanitizers (CXX_VARIANTS)

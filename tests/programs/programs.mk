@@ -3,12 +3,11 @@
 
 SANITIZER ?= asan
 PROGRAMS_TEST := build/programs/$(if $(HEADER),other/)$(SANITIZER)
-# clang 14 cannot compile an inline coroutine with -fsanitize=function.
-PROGRAMS_asan = $(asan_FLAGS) -g1 -fno-sanitize=function
+PROGRAMS_asan = $(asan_FLAGS) -g1
 PROGRAMS_tsan = $(tsan_FLAGS) -g1
-PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; $(CLANGXX) -std=c++2b $(1) $(OUR_FLAGS) \
+PROGRAMS_LINK = $(Q)mkdir -p $(@D); echo '  CXX  $@'; $(CLANGXX) -std=c++23 $(1) $(OUR_FLAGS) \
     $(PROGRAMS_$(@F)) $(HIREDIS_CFLAGS) -o $@ $(filter %.cc %.o,$^) $(HIREDIS_LIBS) -lpthread \
-    $($(@F)_LINKER) -Wl,--wrap=_ZN11__sanitizer23IsAccessibleMemoryRangeEmm -Wl,--wrap=getaddrinfo
+    -Wl,--wrap=_ZN11__sanitizer23IsAccessibleMemoryRangeEmm -Wl,--wrap=getaddrinfo
 
 # `make check` builds these two copies of the library anyway.
 build/programs/asan: build/check-asan/$(LINKED_LIBRARY)
@@ -28,5 +27,4 @@ build/programs/other/dlock.h: deps
 NEEDS_programs := $(NEEDS_clang_rt) $(NEEDS_redis) g++=g++
 $(call TARGET,test-programs,$(PROGRAMS_TEST) $(NEEDS_programs))
 test-programs:  ## test random whole programs (PROGRAMS_FLAGS, SANITIZER, HEADER)
-	@exec $(if $(filter tsan,$(SANITIZER)),sh tools/make/fixed_addresses.sh) \
-	    $(PROGRAMS_TEST) $(PROGRAMS_FLAGS)
+	@exec $(PROGRAMS_TEST) $(PROGRAMS_FLAGS)

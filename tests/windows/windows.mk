@@ -12,7 +12,7 @@ $(WINDOWS): build/windows/ready dlock.h stress/any/workers/dlock.c \
 $(call TARGET,test-windows,$(WINDOWS) $(addprefix build/debug/,dlock nodes sentinels any) \
     x86_64-w64-mingw32-gcc-posix=gcc-mingw-w64-x86-64-posix \
     x86_64-w64-mingw32-g++-posix=g++-mingw-w64-x86-64-posix wine=wine wineserver=wine64 \
-    /usr/include/wine/wine/windows/windows.h=libwine-dev clang=clang xz=xz-utils \
+    /usr/include/wine/wine/windows/windows.h=libwine-dev $(NEEDS_our_clang) xz=xz-utils \
     /usr/lib/wine/wine64-preloader=wine64-preloader \
     python3=python3 $(NEEDS_certificates) $(NEEDS_build_systems))
 test-windows:  ## cross-compile for Windows, and run live tests under Wine

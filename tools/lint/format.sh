@@ -9,6 +9,7 @@
 # clang-format has no way to leave a comment behind code in the column that somebody chose for it.
 # So the blanks between code and a comment do not count, and are left alone.
 
+. tools/packages/clang.sh
 work=$(mktemp -d) || exit 1
 trap 'rm -rf "$work"' EXIT
 command=$1
@@ -36,7 +37,8 @@ mkdir "$work/is" "$work/should"
 for copy in is should; do
     cp --parents .clang-format "$@" "$work/$copy" || exit 1
 done
-(cd "$work/should" && clang-format -i "$@" && squeeze "$@" && cd ../is && squeeze "$@") || exit 1
+(cd "$work/should" && "clang-format-$clang_version" -i "$@" && squeeze "$@") || exit 1
+(cd "$work/is" && squeeze "$@") || exit 1
 
 for file; do
     ! diff -u --label "$file" --label "$file, formatted" "$work/is/$file" "$work/should/$file" \

@@ -17,9 +17,10 @@
 # explains the options. In each of the two lists, what takes longest comes first.
 
 # Scripts that compile use clang, which is faster than gcc.
-CHECK_REST := rest QUICK=1 DLOCK_SEEDS=2000 CC=clang CXX=clang++
+WITH_CLANG := CC=$(OUR_CLANG) CXX=$(OUR_CLANGXX)
+CHECK_REST := rest QUICK=1 DLOCK_SEEDS=2000 $(WITH_CLANG)
 CHECK_ASAN := asan $(SANITIZER_OPTIONS) DLOCK_SEEDS=1000
-CHECK_MATRIX := matrix QUICK=1 DLOCK_SEEDS=1000 CC=clang CXX=clang++ TEST_JOBS=2
+CHECK_MATRIX := matrix QUICK=1 DLOCK_SEEDS=1000 $(WITH_CLANG) TEST_JOBS=2
 CHECK_PORTS := musl glibc2.17 armhf
 MATRIX_PARTS = $(foreach part,$(1),'$(part): tools/matrix.sh run build/matrix $(part)')
 
@@ -27,7 +28,7 @@ CHECK_WAITING := \
     --waiting windows tests/windows/wine.sh \
     --waiting '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(CHECK_PORTS) $(MATRIX_WAITING)) \
     --waiting '$(CHECK_REST)' $(REST_WAITING) \
-    --waiting 'stress CC=clang' 'power: tools/power.sh --check --jobs 3' \
+    --waiting 'stress CC=$(OUR_CLANG)' 'power: tools/power.sh --check --jobs 3' \
     --waiting cxx build/cxx/test_cxx-gcc-11-asan build/cxx/test_cxx-clang-20-tsan \
     --waiting programs 'asan: build/programs/asan --seeds 60' \
     'tsan: build/programs/tsan --seed 61 --seeds 60' \
@@ -83,7 +84,7 @@ $(call TARGET,check,build/matrix/ready build/release/mutex \
     $(filter-out build/matrix build/check-fuzz,$(call BUILT_FOR,$(CHECK_QUEUE))) \
     $(call UNNAMED,debug) $(call UNNAMED,check-asan,no examples) $(TARGETS:%=build/check-fuzz/%) \
     $(call MATRIX_USES,$(QUICK_PARSING),$(QUICK_NEWEST),$(CHECK_PORTS)) $(NEEDS_rest) \
-    $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint) ld.lld=lld)
+    $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint) ld.lld$(CLANG_SUFFIX)=lld$(CLANG_SUFFIX))
 # What tests/building/manual/commands.sh needs beyond the programs of the other suites.
 $(call TARGET,check,build/debug/test_url build/debug/test_engine_many afl-fuzz=afl++ zip=zip)
 CHECK_BEGAN := $(shell date +%s)
@@ -94,8 +95,8 @@ $(foreach name,debug release asan tsan hiredis,$(eval check: $(name)_FLAGS += -g
 # Each example contains the implementation, which takes gcc three times as long. `lint` shows what
 # gcc has to say about them.
 ifneq ($(filter check,$(MAKECMDGOALS)),)
-build/debug/examples/%.o: override CC := clang
-build/debug/examples/%.o: override CXX := clang++
+build/debug/examples/%.o: override CC := $(OUR_CLANG)
+build/debug/examples/%.o: override CXX := $(OUR_CLANGXX)
 endif
 check: header-is-fresh  ## run everything that CI runs after make test, and show the times
 	@rm -rf build/check-fuzz/corpus
