@@ -15,9 +15,10 @@ if [ $# -lt 2 ] || [ "$directory" = --help ]; then
 fi
 shift
 
+. tools/packages/clang.sh
 # A tool of LLVM has the version of the compiler in its name, or none.
 tool() {
-    command -v "$1-$(${CLANG:-clang} -dumpversion | sed 's/\..*//')" || command -v "$1" ||
+    command -v "$1-$(${CLANG:-$clang} -dumpversion | sed 's/\..*//')" || command -v "$1" ||
         { echo "fuzz-coverage: no $1 (Debian: llvm)" >&2; return 1; }
 }
 profdata=$(tool llvm-profdata) && cov=$(tool llvm-cov) || exit 1

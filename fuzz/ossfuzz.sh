@@ -4,7 +4,7 @@
 # statically where they can be, because $OUT is run elsewhere.
 #
 # Arguments select targets; the default is all. To try it at home:
-#     OUT=build/ossfuzz CC=clang CXX=clang++ LIB_FUZZING_ENGINE='-fsanitize=fuzzer -no-pie' \
+#     OUT=build/ossfuzz CC=clang CXX=clang++ LIB_FUZZING_ENGINE=-fsanitize=fuzzer \
 #     CFLAGS='-g -O1 -fsanitize=fuzzer-no-link,address,undefined' CXXFLAGS=$CFLAGS fuzz/ossfuzz.sh
 
 cd "$(dirname "$0")/.."
@@ -21,6 +21,7 @@ static() {
     fi
 }
 
+# The clang inside Debian 12's AFL++ knows C23 and C++23 only by these names.
 compile() {
     local name=${1##*/} compiler="$CC $CFLAGS -std=gnu2x"
     [[ $1 = *.c ]] || compiler="$CXX -std=gnu++2b $CXXFLAGS"

@@ -18,14 +18,15 @@ fi
 directory=$1
 shift
 header=dlock.h
+. tools/packages/clang.sh
 
 # A tool of LLVM has the version of the compiler in its name, or none.
 tool() {
-    major=$(${CLANG:-clang} -dumpversion | sed 's/\..*//')
+    major=$(${CLANG:-$clang} -dumpversion | sed 's/\..*//')
     for found in "$1-$major" "$1"; do
         ! command -v "$found" || return 0
     done
-    echo "coverage: no $1 (Debian: llvm)" >&2
+    echo "coverage: no $1 (Debian: llvm-$major)" >&2
     return 1
 }
 profdata=$(tool llvm-profdata) && cov=$(tool llvm-cov) || exit 1

@@ -29,12 +29,6 @@ void pause_ms(int64_t span)
     }
 }
 
-void expect_signals(void)
-{
-    const struct timespec no_time = {0, 0};
-    (void)nanosleep(&no_time, NULL);
-}
-
 int64_t stretched(int64_t limit)
 {
     struct sysinfo machine = {0};

@@ -17,10 +17,6 @@ int64_t now_ms(void);
 int64_t cpu_ms(void);                   /* processor time of this process */
 void pause_ms(int64_t span);
 
-/* A new thread calls this first if a test will send it a signal. The TSan of gcc 12 sets up a
- * thread's signal state in its first blocking call, and loses a signal that comes just then. */
-void expect_signals(void);
-
 /* Waits until another thread or process has set it so, for twenty stretched seconds at most. */
 void await(const atomic_int *value, int expected);
 

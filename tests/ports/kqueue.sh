@@ -19,7 +19,7 @@ fi
 
 # _FORTIFY_SOURCE would rename the functions that the emulation wraps.
 build() {
-    ${CC:-cc} -std=gnu2x -O0 -Wall -Wextra -Werror -U_FORTIFY_SOURCE -DDLOCKI_BSD -I. \
+    ${CC:-cc} -std=gnu23 -O0 -Wall -Wextra -Werror -U_FORTIFY_SOURCE -DDLOCKI_BSD -I. \
         -DDLOCKI_WARNINGS -Itests/ports/kqueue $HIREDIS_CFLAGS "$@" && return
     echo '0 passed, 1 failed'
     exit 1

@@ -27,7 +27,7 @@ lua_flags=$(pkg-config --cflags lua5.1) || fail
 lua_libs=$(pkg-config --libs lua5.1) || fail
 
 build() {
-    ${CC:-cc} -std=gnu2x -O0 -Wall -Wextra -Werror -DDLOCKI_WARNINGS -I. \
+    ${CC:-cc} -std=gnu23 -O0 -Wall -Wextra -Werror -DDLOCKI_WARNINGS -I. \
         -isystem "$prefix/include" $HIREDIS_CFLAGS $lua_flags "$@" || fail
 }
 

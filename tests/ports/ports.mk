@@ -25,7 +25,7 @@ LUA54_LIBS = $(call PKG_CONFIG_OR,--libs lua5.4,-llua5.4)
 $(call LIBRARY,lua54,lua5.4/lua.h=liblua5.4-dev,$$(LUA54_CFLAGS),$$(LUA54_LIBS) -lm)
 build/lua54/model54.o: tests/harness/model/model.c | deps
 	@mkdir -p $(@D); echo '  CC   $@'
-	$(Q)$(CC) -std=gnu2x $(OUR_FLAGS) -O2 -g $(FLAGS_lua54) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
+	$(Q)$(CC) -std=gnu23 $(OUR_FLAGS) -O2 -g $(FLAGS_lua54) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
 .SECONDEXPANSION:
 $(addprefix build/lua54/,$(TESTS) sim): LIBS_lua = $(LIBS_lua54)
 $(addprefix build/lua54/,$(TESTS) sim): build/lua54/%: build/lua54/model54.o \

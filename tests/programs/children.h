@@ -74,7 +74,7 @@ inline void fork_child(const step &it, const dlock_lock *handle)
         return;
     }
     board->forks.fetch_add(1, relaxed);
-    if (fork_with_sanitizer() == 0) {
+    if (fork() == 0) {
         live_as_child(it, handle);
     } else {
         forks_must_wait = false;

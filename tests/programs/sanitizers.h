@@ -120,35 +120,3 @@ __attribute__((no_sanitize("thread"))) const char *__tsan_default_options()
     return "halt_on_error=1:atexit_sleep_ms=0:report_thread_leaks=0:handle_abort=1";
 }
 }
-
-#if __has_feature(address_sanitizer) && __clang_major__ < 18
-/* This ASan does not take its own mutexes before a fork, so a child could hang in malloc. Later
- * versions make the same calls themselves. */
-namespace __lsan {
-void LockThreadRegistry();
-void UnlockThreadRegistry();
-void LockAllocator();
-void UnlockAllocator();
-}  // namespace __lsan
-namespace __sanitizer {
-void StackDepotLockAll();
-void StackDepotUnlockAll();
-}  // namespace __sanitizer
-
-inline pid_t fork_with_sanitizer()
-{
-    __lsan::LockThreadRegistry();
-    __lsan::LockAllocator();
-    __sanitizer::StackDepotLockAll();
-    const pid_t pid = fork();
-    __sanitizer::StackDepotUnlockAll();
-    __lsan::UnlockAllocator();
-    __lsan::UnlockThreadRegistry();
-    return pid;
-}
-#else
-inline pid_t fork_with_sanitizer()
-{
-    return fork();
-}
-#endif

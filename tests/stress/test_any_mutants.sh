@@ -19,7 +19,7 @@ read_list() (
 try() {
     others=$(sed "s|$built/stress/any/${1%.c}.o||" "$work/$2.link")
     # shellcheck disable=SC2086 # objects and flags are words
-    cc -std=gnu2x -w -I. -o "$work/suite" "$work/src/$1" $others || return
+    cc -std=gnu23 -w -I. -o "$work/suite" "$work/src/$1" $others || return
     run 60 env -u DLOCK_TEST "$work/suite" || true
 }
 

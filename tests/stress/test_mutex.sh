@@ -348,7 +348,7 @@ broken() {
     check "$defect: and marks it" svg_marks_what_it_names
     leaves_nothing "$defect"
 }
-compile() { ${CC:-cc} -std=gnu2x "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} "$@" >"$out" 2>&1; }
+compile() { ${CC:-cc} -std=gnu23 "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} "$@" >"$out" 2>&1; }
 builds() {
     # shellcheck disable=SC2046,SC2086 # words
     ! cmp -s dlock.h "$work/broken/dlock.h" &&

@@ -115,7 +115,7 @@ builds() {
         s/expiry, 'NX'/expiry/" dlock.h >"$work/broken/dlock.h"
     # shellcheck disable=SC2086 # words
     ! cmp -s dlock.h "$work/broken/dlock.h" &&
-        ${CC:-cc} -std=gnu2x "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} -o "$work/network" \
+        ${CC:-cc} -std=gnu23 "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} -o "$work/network" \
             stress/shared/*/*.c stress/network/*.c tests/harness/proxy/relay.c \
             tests/harness/servers/*.c \
             ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -lpthread >"$out" 2>&1

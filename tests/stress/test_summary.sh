@@ -3,9 +3,8 @@
 cd "$(dirname "$0")/../.." || exit 1
 . tests/harness/shell/checks.sh
 
-# tools/make/programs.mk says why ASan needs -no-pie.
-run 120 "${CC:-cc}" -std=gnu2x -I. -fsanitize=address,undefined -fno-sanitize-recover=all \
-    -no-pie -o "$work/summarize" tests/stress/summarize.c stress/shared/program/*.c
+run 120 "${CC:-cc}" -std=gnu23 -I. -fsanitize=address,undefined -fno-sanitize-recover=all \
+    -o "$work/summarize" tests/stress/summarize.c stress/shared/program/*.c
 check 'the test program compiles' is "$status" 0
 
 while read -r name rule; do

@@ -6,6 +6,7 @@
 #     build.sh layer-as-msvc           checks the C++ layer's code for that compiler
 
 cd "$(dirname "$0")/../.." || exit 1
+. tools/packages/clang.sh
 out=build/windows
 gcc=x86_64-w64-mingw32-gcc-posix
 hiredis=build/matrix/sources/hiredis
@@ -29,7 +30,7 @@ prepare() {
 # With Wine's headers and import libraries in place of Microsoft's.
 as_msvc() {
     # shellcheck disable=SC2086 # flags are words
-    clang --target=x86_64-pc-windows-msvc -D_UCRT -nostdlibinc $strict \
+    $clang --target=x86_64-pc-windows-msvc -D_UCRT -nostdlibinc $strict \
         -isystem $wine_headers/msvcrt -isystem $wine_headers/windows -isystem tests/windows/stubs \
         -include tests/windows/as_msvc.h "$@"
 }
@@ -42,7 +43,7 @@ live.exe)
         -Wl,-Bdynamic $out/libssl-3-x64.dll $out/libcrypto-3-x64.dll -Wl,-Bstatic
     ;;
 alone.exe)
-    clang --target=x86_64-w64-mingw32 $strict -DDLOCK_NO_THREADS -c -o $out/alone.o \
+    $clang --target=x86_64-w64-mingw32 $strict -DDLOCK_NO_THREADS -c -o $out/alone.o \
         tests/windows/live.c && $gcc -o $out/$1 $out/alone.o $libraries
     ;;
 layer.exe)
@@ -57,7 +58,7 @@ msvc.exe) # MinGW has no stack probe of that name, and does not know the linker'
 as-msvc) shift && as_msvc "$@" ;;
 layer-as-msvc)
     headers=$(dirname "$($gcc -print-libgcc-file-name)")/include/c++
-    clang++ --target=x86_64-w64-mingw32 -fms-extensions -std=c++17 $strict -fsyntax-only \
+    $clangxx --target=x86_64-w64-mingw32 -fms-extensions -std=c++17 $strict -fsyntax-only \
         -nostdinc++ -isystem "$headers" -isystem "$headers/x86_64-w64-mingw32" \
         -include tests/windows/as_msvc.h tests/windows/layer.cc
     ;;

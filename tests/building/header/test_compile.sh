@@ -2,14 +2,15 @@
 # Compiles the small programs in compile/ in every way that the header promises to support, with
 # warnings as errors, and runs most. What must not compile has to say why. With QUICK set, each
 # compiler takes half of the variants that differ only in a macro or in the mix of C and C++, and
-# the standards that `make lint` parses with more warnings are left out. So are the two builds that
-# test_languages.sh has made with gcc in `make test`.
+# the standards that other scripts use are left out. So are the two builds that test_languages.sh
+# has made with gcc in `make test`.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/building/header/compile.sh
+. tools/packages/clang.sh
 mkdir "$work/gcc" "$work/clang"
-c_in_lint='c11 c17 c2x' cxx_in_lint='c++17 c++20'
-[ -z "$QUICK" ] || c_in_lint='' cxx_in_lint=''
+c_elsewhere='c11 c17' cxx_elsewhere='c++17 c++20'
+[ -z "$QUICK" ] || c_elsewhere='' cxx_elsewhere=''
 
 files() {
     works "$c: two files, C and C" unit_with.c unit_without.c
@@ -48,22 +49,22 @@ suite() {
     threads=-lpthread
     c_oldest=c99 cxx_oldest=c++11
     [ -z "$QUICK" ] || [ "$c" != gcc ] || c_oldest='' cxx_oldest=''
-    for c_std in $c_oldest c2x gnu17; do
+    for c_std in $c_oldest c23 gnu17; do
         works "$c -std=$c_std" calls.c
     done
-    for c_std in $c_in_lint gnu99; do
+    for c_std in $c_elsewhere gnu99; do
         parses "$c -std=$c_std" calls.c
     done
-    for cxx_std in $cxx_oldest c++2b; do
+    for cxx_std in $cxx_oldest c++23; do
         works "$cxx -std=$cxx_std" calls.cc
     done
-    for cxx_std in c++14 $cxx_in_lint gnu++11; do
+    for cxx_std in c++14 $cxx_elsewhere gnu++11; do
         parses "$cxx -std=$cxx_std" calls.cc
     done
 
     c_std='c99'
     cxx_std='c++11'
-    [ "$QUICK" ] && [ "$c" = clang ] || files
+    [ "$QUICK" ] && [ "$c" != gcc ] || files
     [ "$QUICK" ] && [ "$c" = gcc ] || macros
     flags='-O3 -fPIC -fvisibility=hidden'
     works "$c: $flags" calls.c
@@ -109,7 +110,7 @@ suite() {
 for c in gcc clang; do
     (
         place=$work/$c
-        case $c in gcc) suite gcc g++ ;; *) suite clang clang++ ;; esac
+        case $c in gcc) suite gcc g++ ;; *) suite "$clang" "$clangxx" ;; esac
         echo "$passed $failed" >"$work/$c.count"
     ) >"$work/$c.log" 2>&1 &
     children="$children $!"

@@ -3,6 +3,7 @@
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
+. tools/packages/clang.sh
 here=tests/building/compile
 
 # parse COMMAND: gives guest.c to that compiler.
@@ -28,8 +29,8 @@ wraps() {
     check "$1 inside extern \"C\": $2" is "$status" 0
 }
 wraps g++ -std=c++11
-wraps clang++ '-std=c++11 -DDLOCK_CXX'
-wraps clang++ '-std=c++11 -DDLOCK_IMPLEMENTATION'
+wraps "$clangxx" '-std=c++11 -DDLOCK_CXX'
+wraps "$clangxx" '-std=c++11 -DDLOCK_IMPLEMENTATION'
 wraps g++ '-std=c++20 -DDLOCK_CXX -DDLOCK_IMPLEMENTATION -DDLOCK_TLS'
 
 both='-Werror -Wall -Wextra -Wpedantic -Wconversion -Wsign-conversion -Wshadow -Wcast-qual
@@ -40,16 +41,16 @@ accepts 'gcc with many warnings, and C99 without a flag for POSIX' "gcc -std=c99
 accepts 'g++ with many warnings' "g++ -xc++ -std=c++11 $both -Wold-style-cast -Wuseless-cast
     -Wzero-as-null-pointer-constant -Weffc++ -Wctor-dtor-privacy -Wnoexcept -Wsuggest-override"
 accepts 'clang with every warning, and C11 without a flag for POSIX' \
-    'clang -std=c11 -Weverything -Werror -DDLOCK_TLS -DDLOCK_STATIC'
+    "$clang -std=c11 -Weverything -Werror -DDLOCK_TLS -DDLOCK_STATIC"
 accepts 'clang++ with every warning' \
-    'clang++ -xc++ -std=c++17 -Weverything -Werror -Wno-c++98-compat-pedantic'
+    "$clangxx -xc++ -std=c++17 -Weverything -Werror -Wno-c++98-compat-pedantic"
 
 # shellcheck disable=SC2086 # flags are words
 run 120 gcc -O1 -DDLOCK_STATIC -Waggregate-return -Wnull-dereference -Wstrict-overflow=2 -Werror \
     -I. $HIREDIS_CFLAGS -S -o "$work/guest.s" "$here/guest.c"
 check 'gcc does not warn of code that it has inlined' is "$status" 0
 
-for compiler in gcc clang; do
+for compiler in gcc "$clang"; do
     parse "$compiler -Wall -DOWN_FAULT"
     check "$compiler still warns of the program's own code" says 'unused variable'
     parse "$compiler -Wpadded -DDLOCKI_WARNINGS"

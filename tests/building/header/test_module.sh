@@ -3,6 +3,7 @@
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
+. tools/packages/clang.sh
 cp dlock.h tests/building/compile/module.cc tests/building/compile/importer.cc \
     tests/building/compile/unit_with.* "$work"
 cd "$work" || exit 1
@@ -23,15 +24,15 @@ runs() {
 }
 
 does 'the implementation compiles' "gcc $HIREDIS_CFLAGS -c -o c.o unit_with.c
-    clang++ $HIREDIS_CFLAGS -c -o cc.o unit_with.cc"
+    $clangxx $HIREDIS_CFLAGS -c -o cc.o unit_with.cc"
 does 'g++: the module compiles, and can be imported' "g++ $flags -fmodules-ts -c module.cc
     g++ $flags -fmodules-ts -c importer.cc"
 runs g++
 does 'clang++: the module compiles, and can be imported' "
-    clang++ $flags -x c++-module --precompile -o locking.pcm module.cc
-    clang++ $flags -c -o module.o locking.pcm
-    clang++ $flags -fprebuilt-module-path=. -c importer.cc"
-runs clang++
+    $clangxx $flags -x c++-module --precompile -o locking.pcm module.cc
+    $clangxx $flags -c -o module.o locking.pcm
+    $clangxx $flags -fprebuilt-module-path=. -c importer.cc"
+runs "$clangxx"
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -4,10 +4,11 @@
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
+. tools/packages/clang.sh
 
 # refuses COMPILER FLAGS TEXT: one error, which has the text, and no other word of the compiler's.
 refuses() {
-    case $1 in *++) suffix=cc ;; *) suffix=c ;; esac
+    case $1 in *++*) suffix=cc ;; *) suffix=c ;; esac
     # shellcheck disable=SC2086 # flags are words
     run 60 $1 $2 -Wall $HIREDIS_CFLAGS -I. -c -o "$work/refused.o" "$work/program.$suffix"
     check "$1 $2: $3" says "$3"
@@ -29,13 +30,13 @@ int main(void)
 }
 END
 cp "$work/program.c" "$work/program.cc"
-for compiler in gcc clang; do
-    refuses $compiler '-std=c99 -include stdio.h' 'add -D_POSIX_C_SOURCE=200809L'
-    refuses $compiler '-std=c17 -D_POSIX_C_SOURCE=200112L' 'add -D_POSIX_C_SOURCE=200809L'
-    refuses $compiler -std=c89 'C99 or later'
+for compiler in gcc "$clang"; do
+    refuses "$compiler" '-std=c99 -include stdio.h' 'add -D_POSIX_C_SOURCE=200809L'
+    refuses "$compiler" '-std=c17 -D_POSIX_C_SOURCE=200112L' 'add -D_POSIX_C_SOURCE=200809L'
+    refuses "$compiler" -std=c89 'C99 or later'
 done
-for compiler in g++ clang++; do
-    refuses $compiler -std=c++98 'C++11 or later'
+for compiler in g++ "$clangxx"; do
+    refuses "$compiler" -std=c++98 'C++11 or later'
 done
 
 mkdir -p "$work/old/hiredis"

@@ -16,7 +16,7 @@ TEST(nested) { assert_null(getenv("DLOCK_TEST")); }
 int main(int count, char **words) { return count > 1 ? run_side_by_side(1) : run_suite(); }
 END
 # shellcheck disable=SC2086 # flags are words
-run 120 ${CC:-cc} -std=gnu2x -I. $HIREDIS_CFLAGS -o "$work/suite" "$work/suite.c" \
+run 120 ${CC:-cc} -std=gnu23 -I. $HIREDIS_CFLAGS -o "$work/suite" "$work/suite.c" \
     tests/harness/test.c tests/harness/side_by_side.c tests/harness/cleanup.c \
     tests/harness/timing.c -lcmocka
 check 'the sample suite compiles' is "$status" 0

@@ -5,6 +5,7 @@
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
+. tools/packages/clang.sh
 mkdir "$work/fuzz" && cp fuzz/ossfuzz.sh fuzz/bounds.h fuzz/input.h "$work/fuzz" || exit 1
 cat >"$work/fuzz/bare.c" <<'END'
 #include "fuzz/bounds.h"
@@ -42,7 +43,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 }
 END
 
-run 120 env CC=clang CXX=clang++ CFLAGS='-O1 -fsanitize=fuzzer-no-link' CXXFLAGS= \
+run 120 env CC="$clang" CXX="$clangxx" CFLAGS='-O1 -fsanitize=fuzzer-no-link' CXXFLAGS= \
     LIB_FUZZING_ENGINE=-fsanitize=fuzzer OUT="$work/built" "$work/fuzz/ossfuzz.sh"
 check 'ossfuzz.sh needs no dictionary and no seeds' is "$status $(ls "$work/built")" '0 bare'
 
@@ -76,7 +77,7 @@ END
 
 # fuzz_mine BODY: builds the user's library with this function, and fuzzes it.
 fuzz_mine() {
-    echo "void *redisReaderCreate(void) { $1; }" | clang -x c -c -o "$work/mine/reader.o" -
+    echo "void *redisReaderCreate(void) { $1; }" | "$clang" -x c -c -o "$work/mine/reader.o" -
     ar rcs "$work/mine/libmine.a" "$work/mine/reader.o"
     run 120 env MAKEFLAGS= ASAN_OPTIONS=symbolize=0 make -C "$work/copy" fuzz FUZZ_TARGETS=mine \
         FUZZ_FLAGS=-runs=1 CPPFLAGS="-I $work/mine" LDLIBS="-L$work/mine -lmine" \

@@ -5,6 +5,7 @@
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
+. tools/packages/clang.sh
 unset MAKEFLAGS MAKELEVEL MFLAGS NO_INSTALL DLOCK_TEST_SERVER CC CXX CLANG LSAN_OPTIONS LC_ALL
 top=$PWD
 bin=$work/bin
@@ -52,7 +53,10 @@ set -- chosen_clang=clang clang_rt=libclang-rt-dev
 stand_in apt-cache 'exit 100'
 check "clang's libraries need no package of their own" installs clang "$@"
 stand_in apt-cache 'echo "Package: $2"'
-check 'that package is installed where it exists' installs 'clang libclang-rt-dev' "$@"
+check 'our version is installed where it exists' \
+    installs "$clang libclang-rt-$clang_version-dev" "$@"
+stand_in apt-cache 'case $2 in *[0-9]*) exit 100 ;; esac; echo "Package: $2"'
+check "elsewhere the system's version is installed" installs 'clang libclang-rt-dev' "$@"
 
 # As apt does it: with -y, a conflict removes the installed package, unless that is forbidden.
 stand_in apt-get 'case $* in
@@ -70,12 +74,31 @@ check "another failure has only apt's words" eval 'says "Unable to locate" && ! 
 # --- compilers
 
 stand_in cc true
+there make fuzz NO_INSTALL=1
+check 'make fuzz asks for any clang' says 'packages: clang lib'
+stand_in clang true
+there make -nB fuzz FUZZ_TARGETS=url
+check "make fuzz uses the system's clang" says 'clang -std'
+there make test-programs NO_INSTALL=1
+check 'other targets ask for our version' says "packages: $clang "
+stand_in "$clang" true
+there make -nB fuzz FUZZ_TARGETS=url
+check 'make fuzz prefers our version' eval 'says "$clang -std" && ! says "clang -"'
+
 there make deps DEPS_FOR=fuzz CC=clang-99 NO_INSTALL=1
 check "CC selects clang's packages" says libclang-rt-99-dev
 stand_in clang-99 true
 there make -nB fuzz test-programs FUZZ_TARGETS=url CC=clang-99
 check 'CC selects the clang that builds' \
     eval 'says "clang-99 -std" && says "clang++-99 -std" && ! grep -qE "clang(\+\+)? -" "$out"'
+
+# The ASan of an older compiler needs a fixed address: see NO_PIE in tools/make/programs.mk.
+there make -nB build/fuzz/url build/asan/replay_url
+check "a user's fuzzers have a fixed address" is "$(grep -c ' -no-pie .*-o build/' "$out")" 2
+rm "$bin/uname" && stand_in uname 'echo Darwin'
+there make -nB build/fuzz/url build/asan/replay_url
+check 'a Mac does not get that flag' eval 'says "-o build/fuzz/url " && ! says -no-pie'
+rm "$bin/uname" && ln -s "$(command -v uname)" "$bin"
 
 # --- servers
 

@@ -18,7 +18,6 @@ static void *pairs_make(void *argument)
 {
     static const dlock_options for_ever = {.wait_ms = DLOCK_FOREVER};
     struct worker *worker = (struct worker *)argument;
-    expect_signals();
 
     dlock_lock lock = DLOCK_INIT;
     while (worker->pairs_left > 0 &&

@@ -17,7 +17,6 @@ struct caller {
 static void *caller_body(void *argument)
 {
     struct caller *caller = (struct caller *)argument;
-    expect_signals();
 
     int64_t start = now_ms();
     caller->answer = true;
