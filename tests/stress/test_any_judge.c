@@ -186,7 +186,7 @@ TEST(a_late_clean_up_is_a_release_but_a_takeover_is_not)
 TEST(a_further_key_of_the_lock_does_not_hide_a_release)
 {
 #define NOTES(ms, who) \
-    {(ms)*MS, SERVER_RAN, (who), .sent = (ms)*MS, .effect = EFFECT_SETS, .key = "\"n\""}
+    {(ms) * MS, SERVER_RAN, (who), .sent = (ms) * MS, .effect = EFFECT_SETS, .key = "\"n\""}
     FINDS("foreign-release", STORES(0, A), ASKS(1100, B), NOTES(1100, B), SETS(1100, B, 0),
           GETS(1101, B), NOTES(1150, C), FREES(1200, A), STORES(1300, C));
 }

@@ -3,7 +3,7 @@
 #include "stress/mutex/monitor/planned_failover.h"
 #include "tests/stress/paper.h"
 
-#define MS(count) ((count)*INT64_C(1000))
+#define MS(count) ((count) * INT64_C(1000))
 
 static struct sentinels sentinels;
 

@@ -26,7 +26,7 @@ static struct crashes {
     _Atomic bool has_server_failed;
     struct finding violation;
     int victim;   /* the holder of that violation */
-} * crashes;
+} *crashes;
 
 static pid_t crashes_pid;
 

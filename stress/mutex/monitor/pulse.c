@@ -16,7 +16,7 @@ enum {
 static struct pulse {
     _Atomic int64_t beat_at;
     struct pauses pauses;
-} * pulse;
+} *pulse;
 
 static pid_t pulse_pid;
 

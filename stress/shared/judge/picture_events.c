@@ -87,7 +87,7 @@ void name_event(const struct painter *painter, const struct finding *event, char
     const char *what = event->kind == A_FAULT ? (event->change > 0 ? "On your servers" : "A fault")
                        : event->kind == FINDING_EXCUSED ? "Not a violation (the server lost a lock)"
                        : event->kind == IDLE            ? "The worst violation"
-                       : is_violation(event)            ? first
+                       : is_violation(event) ? first
                                              : "Not a violation (no lock can prevent it)";
     if (event->other >= 0) {
         snprintf(who, sizeof who, ", processes %d and %d", event->process, event->other);

@@ -43,7 +43,7 @@ enum { COMPLAINTS_MAX = 16, COMPLAINT_BYTES = 1024 };
 static struct {
     _Atomic unsigned count;
     char lines[COMPLAINTS_MAX][COMPLAINT_BYTES];
-} * kept;
+} *kept;
 
 void keep_complaints(void)
 {

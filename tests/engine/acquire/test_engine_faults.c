@@ -171,7 +171,7 @@ static bool live_a_little(struct world *world, int64_t *took)
         .client_name = "me",
 #if SANITIZED
         .alloc = config_alloc,
-        .free = config_free
+        .free = config_free,
 #endif
     };
     static const dlock_options twice = {.expiry_ms = 10000, .retry_count = 1, .wait_ms = 4000};

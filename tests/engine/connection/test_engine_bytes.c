@@ -313,22 +313,10 @@ TEST(pauses_grow_while_connects_fail)
 }
 
 /* struct fake_address: what becomes of one that is connected to. */
-#define REFUSES \
-    { \
-        .now_errno = ECONNREFUSED \
-    }
-#define SILENT \
-    { \
-        .delay_ms = DLOCKI_NEVER \
-    }
-#define LATE \
-    { \
-        .later_errno = ECONNREFUSED, .delay_ms = 40 \
-    }
-#define WELL \
-    { \
-        .now_errno = 0 \
-    }
+#define REFUSES {.now_errno = ECONNREFUSED}
+#define SILENT {.delay_ms = DLOCKI_NEVER}
+#define LATE {.later_errno = ECONNREFUSED, .delay_ms = 40}
+#define WELL {.now_errno = 0}
 
 TEST(the_next_address_is_tried_within_the_same_bound)
 {

@@ -212,7 +212,7 @@ TEST(a_break_is_never_undone)
     static const char *const scenes[] = {"..k", "..h", "...k", "...kk", "...hk"};
     for (size_t i = 0; i < COUNT(scenes); i++) {
         unsigned orders = 1u << strlen(scenes[i]);
-        for (unsigned n = 0; n<8 * orders; n += orders> 8 ? 3 : 1) {
+        for (unsigned n = 0; n < 8 * orders; n += orders > 8 ? 3 : 1) {
             check_break(scenes[i], n % orders, n / orders);
         }
     }

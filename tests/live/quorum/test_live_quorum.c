@@ -255,7 +255,7 @@ TEST(a_forked_child_leaves_the_lock_alone_and_close_releases_it)
 static struct storage {
     atomic_int inside, writes;
     _Atomic uint64_t fence;
-} * storage;
+} *storage;
 
 static void *write_in_turns(void *user)
 {

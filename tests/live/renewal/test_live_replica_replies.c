@@ -12,8 +12,10 @@
 
 /* What a replica that lags may have instead of our lock. */
 static const char *const contents[] = {
-    "DEL k", ("SET k " OTHER), "SET k dl1-00000000000000001795398000123456", /* shared by others */
-    "ZADD k 1 %s",                                  /* the member is empty */
+    "DEL k",
+    ("SET k " OTHER),
+    "SET k dl1-00000000000000001795398000123456", /* shared by others */
+    "ZADD k 1 %s",                                 /* the member is empty */
 };
 
 static const struct denial {

@@ -1,9 +1,6 @@
 /* Where random bytes come from, and the owners that are made of them. */
 
-#define GIVES(...) \
-    { \
-        {__VA_ARGS__}, (int)(sizeof((int[]){__VA_ARGS__}) / sizeof(int)), 0, 0 \
-    }
+#define GIVES(...) {{__VA_ARGS__}, (int)(sizeof((int[]){__VA_ARGS__}) / sizeof(int)), 0, 0}
 
 typedef struct random_case {
     const char *name;

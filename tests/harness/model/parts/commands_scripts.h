@@ -25,8 +25,8 @@ static void script_remember(struct model *model, const char *sha1)
     }
     if (model->script_count == model->script_room) {
         model->script_room = model->script_room * 2 + 8;
-        model->scripts = (char(*)[40])take_more(&model->lua->pool, model->scripts,
-                                                model->script_room * sizeof *model->scripts);
+        model->scripts = (char (*)[40])take_more(&model->lua->pool, model->scripts,
+                                                 model->script_room * sizeof *model->scripts);
     }
     memcpy(model->scripts[model->script_count++], sha1, 40);
 }

@@ -139,14 +139,14 @@ static int redis_call(lua_State *state, bool raises)
     struct words few;
     const char **argv = few.bytes;
     size_t *lengths = few.lengths;
-    char(*digits)[DIGITS_MAX] = few.digits;
+    char (*digits)[DIGITS_MAX] = few.digits;
     bool failed;
     if (argc > FEW_WORDS) { /* the collector's memory, since an error may leave from here */
         size_t count = (size_t)argc;
         luaL_checkstack(state, 3, "arguments");
         argv = (const char **)lua_newuserdata(state, count * sizeof *argv);
         lengths = (size_t *)lua_newuserdata(state, count * sizeof *lengths);
-        digits = (char(*)[DIGITS_MAX])lua_newuserdata(state, count * sizeof *digits);
+        digits = (char (*)[DIGITS_MAX])lua_newuserdata(state, count * sizeof *digits);
     }
     for (int i = 0; i < argc; i++) {
         if (!HAS_INTEGERS && lua_type(state, i + 1) == LUA_TNUMBER) {
