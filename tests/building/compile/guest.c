@@ -21,7 +21,7 @@ int main(int count, char **words)
     dlock_options options = DLOCK_INIT;
     dlock_error error = DLOCK_INIT;
     dlock_token token = DLOCK_INIT;
-    dlock_factory *factory = dlock_open(words[1], &config, &error);
+    dlock_factory *factory = dlock_open(*words, &config, &error);
     DLOCK_SCOPED(lock);
     options.expiry_ms = DLOCK_EXPIRY_MAX_MS;
     options.wait_ms = DLOCK_FOREVER;
@@ -29,5 +29,5 @@ int main(int count, char **words)
 #ifdef OWN_FAULT
     int unused;
 #endif
-    return dlock_acquire(factory, &lock, names[count], &options);
+    return dlock_acquire(factory, &lock, count > 1 ? *names : *words, &options);
 }
