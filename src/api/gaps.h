@@ -65,6 +65,7 @@ static bool dlocki_shards_check(dlocki_search *search)
     }
 
     for (int place = search->stores.count - 1; place >= 0; place--) {   /* a drop moves the last */
+        /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): it assumes a count of INT_MIN */
         const bool is_one = dlocki_shards_compare(search, search->stores.numbers[place]);
         if (!dlocki_search_goes_on(search) || (!is_one && !dlocki_server_drop(search, place))) {
             return false;

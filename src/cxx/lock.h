@@ -31,8 +31,8 @@ public:
     }
     ~lock() { held_.release(); }
 
-    explicit operator bool() const &noexcept { return dlock_is_acquired(get()); }
-    DLOCK_CXX_UNNAMED explicit operator bool() &&noexcept { return dlock_is_acquired(get()); }
+    explicit operator bool() const & noexcept { return dlock_is_acquired(get()); }
+    DLOCK_CXX_UNNAMED explicit operator bool() && noexcept { return dlock_is_acquired(get()); }
     std::error_code error() const noexcept { return detail::code_of(why()); }
     const dlock_error &why() const noexcept { return held_.why(); }
     uint64_t fence() const noexcept { return dlock_fence(get()); }
@@ -106,8 +106,8 @@ public:
     ~lock_group() { end_scope(); }
 
     /* True while every lock is held. */
-    explicit operator bool() const &noexcept { return is_acquired(); }
-    DLOCK_CXX_UNNAMED explicit operator bool() &&noexcept { return is_acquired(); }
+    explicit operator bool() const & noexcept { return is_acquired(); }
+    DLOCK_CXX_UNNAMED explicit operator bool() && noexcept { return is_acquired(); }
     std::error_code error() const noexcept { return detail::code_of(why()); }
 
     /* The first error of any of the locks, or else the reason why fail_open has applied. */

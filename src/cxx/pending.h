@@ -234,10 +234,7 @@ public:
         return pending(is_taken ? nullptr : call_);
     }
 #endif
-    bool await_ready() const noexcept
-    {
-        return false;
-    }
+    bool await_ready() const noexcept { return false; }
     template <class Coroutine> bool await_suspend(Coroutine coroutine)
     {
         set_next([coroutine](detail::holding &) mutable { coroutine.resume(); });
@@ -264,12 +261,8 @@ private:
         void operator()(detail::holding &held) { promise.set_value(detail::outcome<T>::of(held)); }
     };
 
-    pending() : call_(std::make_shared<detail::call>())
-    {
-    }
-    explicit pending(std::shared_ptr<detail::call> call) noexcept : call_(std::move(call))
-    {
-    }
+    pending() : call_(std::make_shared<detail::call>()) {}
+    explicit pending(std::shared_ptr<detail::call> call) noexcept : call_(std::move(call)) {}
 
     template <class Next> void set_next(Next next)
     {

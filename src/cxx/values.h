@@ -28,8 +28,7 @@ inline std::error_code make_error_code(dlock_code code) noexcept
 }
 
 namespace std {
-template <> struct is_error_code_enum<dlock_code> : true_type {
-};
+template <> struct is_error_code_enum<dlock_code> : true_type {};
 }  // namespace std
 
 namespace dlock {

@@ -71,7 +71,7 @@ check 'make lint finds a new C++ header' grep -q 'tidy.sh --patterns .*tests/cxx
 rejects patterns/tests/cxx/scene.h 'scene.h:1:35: error: both sides of operator are equivalent'
 
 echo 'static void dlocki_upwards(void) { dlocki_pump(0); }' >>src/base/scan.h
-rejects src/base/scan.h implicit-function-declaration
+rejects src/base/scan.h "undeclared identifier 'dlocki_pump'"
 
 run 60 make -j1 RUNNER=true test
 check 'make test says that dlock.h is stale, and what to do' fails_with 'run: make header'
