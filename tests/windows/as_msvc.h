@@ -1,8 +1,11 @@
 /* Makes clang take the header's code for Microsoft's compiler, and reject what only gcc and clang
  * have. The system's headers come first, because they need those extensions. */
 #ifdef _MSC_VER
-/* NOLINTNEXTLINE: in C++, Wine's function of this name clashes with clang's */
+/* NOLINTBEGIN: in C++, Wine's functions of these names clash with clang's */
 #define _InterlockedCompareExchange128 wine_compare_exchange_128
+#define __cpuid wine_cpuid
+#define __cpuidex wine_cpuidex
+/* NOLINTEND */
 #include <winsock2.h>
 #include <ws2tcpip.h>
 
