@@ -1,5 +1,8 @@
 /* Makes clang take the header's code for Microsoft's compiler, and reject what only gcc and clang
  * have. The system's headers come first, because they need those extensions. */
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 #ifdef _MSC_VER
 /* NOLINTBEGIN: in C++, Wine's functions of these names clash with clang's */
 #define _InterlockedCompareExchange128 wine_compare_exchange_128
@@ -32,9 +35,6 @@
 #define DLOCKI_IMPLEMENTED
 #define _MSC_VER 1930
 #endif
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
 
 #undef __clang__
 #pragma GCC poison __attribute__ __asm__ __inline__ __atomic_load_n __atomic_store_n

@@ -205,6 +205,7 @@ void judge_harm_close(struct world *world, const struct socket *socket)
 {
     if (socket->route.has_worked && has_reason_to_close(world, socket)) {
         int server = socket->server == OLD_MASTER ? 0 : socket->server;
+        /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): only a master has worked */
         world->clients[socket->client].works_since[server] = 0;
     }
 

@@ -80,6 +80,7 @@ bool names_denies_id(const struct world *world, const struct socket *socket,
 static void answer_add(struct answer *answer, struct address address, int variant)
 {
     address.variant = variant;
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): sentinels have one address each */
     answer->addresses[answer->count++] = address;
 }
 

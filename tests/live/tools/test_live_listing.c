@@ -609,7 +609,12 @@ static pid_t child = -1;
 
 static void fork_once(void)
 {
-    if (child < 0 && (child = fork()) == 0) {
+    if (child >= 0) {
+        return;
+    }
+
+    child = fork();
+    if (child == 0) {
         dlock_close(operator_);
     }
 }
