@@ -15,6 +15,7 @@ if [ $# -lt 2 ] || [ "$directory" = --help ]; then
 fi
 shift
 
+# shellcheck source=tools/packages/clang.sh
 . "$here/../tools/packages/clang.sh"
 # A tool of LLVM has the version of the compiler in its name, or none.
 tool() {
