@@ -19,7 +19,7 @@ plain='test_green.py or test_cost.py or test_recipes.py or test_transfers.py or 
 
 # Python does not free everything at its exit. If ASan cannot start in this Python, its handler for
 # that crash would loop for ever.
-run_pytest sh tools/make/fixed_addresses.sh \
+run_pytest \
     env LD_PRELOAD="$(gcc -print-file-name=libasan.so)" ASAN_OPTIONS=detect_leaks=0:handle_segv=0 \
     PYTHONMALLOC=malloc "$python" -m pytest --capture=sys -k "not ($(echo "$plain" | xargs))"
 
