@@ -3,12 +3,13 @@
 # shellcheck disable=SC2154 # mutants.sh sets `here` and `work`
 
 . "$here/tests/harness/shell/sources.sh"
+. "$here/tools/packages/clang.sh"
 
 # Compiling is most of the work, and without optimization clang needs half the time of gcc.
 cc=${CC:-cc}
-[ "$cc" != cc ] || ! command -v clang >/dev/null || cc=clang
+[ "$cc" != cc ] || ! command -v "$clang" >/dev/null || cc=$clang
 cxx=${CXX:-g++}
-[ "$cxx" != g++ ] || ! command -v clang++ >/dev/null || cxx=clang++
+[ "$cxx" != g++ ] || ! command -v "$clangxx" >/dev/null || cxx=$clangxx
 hiredis_cflags=${HIREDIS_CFLAGS-$(pkg-config --cflags hiredis 2>/dev/null)}
 hiredis_libs=${HIREDIS_LIBS:-$(pkg-config --libs hiredis 2>/dev/null || echo -lhiredis)}
 lua_cflags=$(pkg-config --cflags lua5.1 2>/dev/null || echo -I/usr/include/lua5.1)
