@@ -40,11 +40,8 @@ TEST(a_holder_that_seldom_extends_follows_a_move)
 {
     static const struct {
         int64_t pause_ms, lookup_ms, connect_ms, within_ms;
-    } cases[] = {{2000, 20, 0, 10000},
-                 {3000, 20, 0, 10000},
-                 {10000, 20, 0, 20100},
-                 {10000, 400, 0, 30500},
-                 {10000, 20, 500, 60000}};
+    } cases[] = {{2000, 20, 0, 10000},   {3000, 20, 0, 10000},  {10000, 20, 0, 20100},
+                 {10000, 400, 0, 30500}, {5000, 700, 0, 15800}, {10000, 20, 500, 60000}};
     for (size_t i = 0; i < COUNT(cases); i++) {
         dlock_factory *factory = begin("redis://db");
         dlock_lock lock = DLOCK_INIT;

@@ -105,6 +105,28 @@ TEST(open_connections_outlast_the_outage)
     }
 }
 
+/* Only its subscription or one sentinel is cut off, and each lookup blocks for half a lease. */
+TEST(lookups_that_block_leave_time_to_renew)
+{
+    for (int has_sentinels = 0; has_sentinels < 2; has_sentinels++) {
+        dlock_factory *factory = begin_with(has_sentinels ? SENTINELS : ONE_SERVER, false);
+        struct call *holder = holder_in(0, RENEWED);
+        run(FOLLOWS);
+        dns.fails = true;
+        dns.takes_ms = LEASE / 2;
+        several_cut(has_sentinels ? S3 : OLD, has_sentinels ? ANY_SIDE : ON_INBOX);
+
+        run(10 * LEASE);
+        assert_true(dlock_is_acquired(&holder->lock));
+
+        outage_ends();
+        run(DLOCKI_LOOKUP_RESTS * LEASE);
+        assert_int_not_equal(factory->node.subscription, 0);
+        assert_int_equal(has_sentinels ? connections_to(S3) : 1, 1);
+        pods_end();
+    }
+}
+
 TEST(a_holder_finds_its_server_when_the_name_is_back)
 {
     for (int has_threads = 0; has_threads < 2; has_threads++) {
