@@ -3,9 +3,8 @@
 #include "tests/programs/children.h"
 
 #include <netdb.h>
-#include <netinet/in.h>
 
-inline std::atomic<bool> resolver_is_taken;   /* by a step; see cut_connections */
+inline std::atomic<bool> resolver_is_taken;   /* by a step */
 inline std::atomic<bool> resolver_hangs;
 inline std::atomic<int> hanging_lookups;
 
@@ -37,73 +36,42 @@ inline std::string url_with_name()
     return "redis://locks.dlock.test:" + std::to_string(server_port);
 }
 
-/* Cuts all TCP connections to the server, so only one step at a time may have any. */
-inline void cut_connections()
-{
-    for (int fd = 0; fd < FILES_MAX; fd++) {
-        sockaddr_in peer = {};
-        socklen_t size = sizeof peer;
-        const bool has_peer = getpeername(fd, reinterpret_cast<sockaddr *>(&peer), &size) == 0;
-        if (has_peer && peer.sin_family == AF_INET && ntohs(peer.sin_port) == server_port) {
-            shutdown(fd, SHUT_RDWR);
-        }
-    }
-}
-
-inline dlock::lock acquire_by_name(const dlock::factory &factory, const std::string &key,
-                                   bool renews)
-{
-    dlock::lock lock = factory.acquire(key, dlock::options(long_lease()).renew(renews));
-    check(bool(lock), rule::reason, "a factory with a host name did not get an unused key");
-    return lock;
-}
-
 /* The parent's lookup of the same name never ends in the child. */
 inline void use_name_in_child(const step &it)
 {
     const doing working("a lookup of the child", rule::slow_resolver);
     const dlock::factory own(url_with_name(), patient_config());
-    acquire_by_name(own, key_of("named-in-child", it.number), it.renews);
+    const dlock::lock lock = own.acquire(key_of("named-in-child", it.number),
+                                         dlock::options(long_lease()).renew(it.renews));
+    check(bool(lock), rule::reason, "a factory with a host name did not get an unused key");
 }
 
-/* A factory whose lookup hangs, with a call that waits for a connection. In the variant, the
- * factory also holds a lock, which its close can release only at the name's last address. */
+/* A factory whose lookup hangs, with a call that waits for a connection. */
 class stalled_factory {
 public:
     explicit stalled_factory(const step &it)
         : factory_(std::in_place, url_with_name(), patient_config())
     {
-        if (it.variant) {
-            held_ = acquire_by_name(*factory_, key_of("named", it.number), it.renews);
-        }
-
         resolver_hangs.store(true, relaxed);
-        cut_connections();
 
-        /* With a cut connection, this call may leave its key on the server. */
-        const std::string key = key_of("brief", it.number);
+        const std::string key = key_of("named", it.number);
         waiting_ = factory_->acquire_async(key, long_lease(DLOCK_FOREVER)).future();
         await(rule::no_hang, "a wait for a lookup to begin",
               [] { return hanging_lookups.load(relaxed) > 0; });
     }
 
     /* A child that has returned from the fork comes here too. */
-    void close(const step &it)
+    void close()
     {
         const doing closing("a close during a lookup", rule::slow_resolver);
         factory_.reset();
 
-        if (it.variant) {
-            check_not_held(held_.get(), "a lock has no reason after a close during a lookup");
-        } else {
-            check(in_child || waiting_.get().error() == DLOCK_CANCELLED, rule::reason,
-                  "a call that waited for a lookup was not CANCELLED by the close");
-        }
+        check(in_child || waiting_.get().error() == DLOCK_CANCELLED, rule::reason,
+              "a call that waited for a lookup was not CANCELLED by the close");
     }
 
 private:
     std::optional<dlock::factory> factory_;
-    dlock::lock held_;
     dlock::future<dlock::lock> waiting_;
 };
 
@@ -132,6 +100,6 @@ inline void run_lookup(const step &it)
         use_name_in_child(it);
     }
 
-    stalled.close(it);
+    stalled.close();
     release_resolver();
 }

@@ -160,6 +160,19 @@ TEST(a_release_stays_owed_until_the_name_is_back)
     pods_end();
 }
 
+TEST(a_close_waits_for_a_lookup_as_long_as_for_a_reply)
+{
+    dlock_factory *factory = begin(IS_SILENT);
+    struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = AGES});
+    reconnects();
+
+    const int64_t began_at = the_world.now;
+    world_close(&the_world, factory);
+    assert_in_range(the_world.now - began_at, 0, DLOCK_DEFAULT_COMMAND_TIMEOUT_MS + SETTLE);
+    assert_false(dlock_is_acquired(&holder->lock));
+    assert_int_equal(dns.running, 0);
+}
+
 /* ---------------------------------------------------------------------------------- other calls */
 
 TEST(an_acquire_dials_nothing_and_blames_the_lookup)
