@@ -270,6 +270,12 @@ check "--drain: TTIN from dlock's own group still returns the terminal" \
 both_quit
 keys 'unset ON_STOP\n'
 
+# ticks_before_term COUNT: how many more than that came before the job was notified?
+ticks_before_term() {
+    awk -v old="$1" -v told="$(sort -n "$work/told" | head -n 1)" \
+        'NR > old && (told == "" || $1 < told) { count++ } END { print count + 0 }' "$ticks"
+}
+
 # What ignores TERM would go on if somebody let it.
 for case in 'the job is stopped for longer than the lease' \
     'the lock is broken while it is stopped'; do
@@ -282,12 +288,13 @@ for case in 'the job is stopped for longer than the lease' \
     [ $lease = 2 ] || "$dlock" break "$key"
     check "$case: another client gets it, alone" next_is_alone
     ticks_now=$(wc -l <"$ticks")
+    : >"$work/told"
     keys 'fg\n'
     check "$case: says so" shows "^dlock: lost $key: "
     keys 'echo status=$?\n'
     check "$case: status 75" shows '^status=75$'
-    # Nothing but what it does to ignore TERM: it is killed in the middle of that.
-    check "$case: the command does not go on" [ $(($(wc -l <"$ticks") - ticks_now)) -le 12 ]
+    # Each of its two processes may have been stopped in the middle of a tick.
+    check "$case: the command does not go on" [ "$(ticks_before_term "$ticks_now")" -le 2 ]
 done
 
 echo "$passed passed, $failed failed"
