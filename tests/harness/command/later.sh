@@ -4,11 +4,13 @@
 # shellcheck disable=SC2154 # variables of the other files
 
 # The offset is the size of a file. A timer that is already set still waits for the real time.
+# ASan's allocator reads the clock, so these functions must not allocate or free, as dlsym does.
 cat >"$work/later.c" <<'END'
 #define _GNU_SOURCE
-#include <dlfcn.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/timerfd.h>
+#include <unistd.h>
 
 static time_t offset(void)
 {
@@ -18,22 +20,20 @@ static time_t offset(void)
 
 int clock_gettime(clockid_t clock, struct timespec *now)
 {
-    int (*real)(clockid_t, struct timespec *) = dlsym(RTLD_NEXT, "clock_gettime");
-    int result = real(clock, now);
+    int result = (int)syscall(SYS_clock_gettime, clock, now);
     now->tv_sec += clock == CLOCK_BOOTTIME ? offset() : 0;
     return result;
 }
 
 int timerfd_settime(int fd, int flags, const struct itimerspec *when, struct itimerspec *old)
 {
-    int (*real)(int, int, const void *, void *) = dlsym(RTLD_NEXT, "timerfd_settime");
     struct itimerspec earlier = *when;
     time_t seconds = offset();
     earlier.it_value.tv_sec -= earlier.it_value.tv_sec > seconds ? seconds : 0;
-    return real(fd, flags, &earlier, old);
+    return (int)syscall(SYS_timerfd_settime, fd, flags, &earlier, old);
 }
 END
-"${CC:-cc}" -shared -fPIC -DOFFSET="\"$work/offset\"" "$work/later.c" -o "$work/later.so" -ldl
+"${CC:-cc}" -shared -fPIC -DOFFSET="\"$work/offset\"" "$work/later.c" -o "$work/later.so"
 
 later=$work/later
 cat >"$later" <<END
