@@ -19,17 +19,18 @@ PORTABLE := $(addprefix test_engine_,features order queue grant hints quorum_hea
 # The other Linux systems of `make matrix`. tests/ports/linux.sh also knows arm64 and i686.
 PORTS := musl glibc2.17 armhf s390x
 
-# The programs of build/debug, linked with a model that has Lua 5.4.
+# The debug suites and the release simulator, linked with a model that has Lua 5.4.
 LUA54_CFLAGS = $(call PKG_CONFIG_OR,--cflags lua5.4,-I/usr/include/lua5.4)
 LUA54_LIBS = $(call PKG_CONFIG_OR,--libs lua5.4,-llua5.4)
 $(call LIBRARY,lua54,lua5.4/lua.h=liblua5.4-dev,$$(LUA54_CFLAGS),$$(LUA54_LIBS) -lm)
 build/lua54/model54.o: tests/harness/model/model.c | deps
 	@mkdir -p $(@D); echo '  CC   $@'
 	$(Q)$(CC) -std=gnu23 $(OUR_FLAGS) -O2 -g $(FLAGS_lua54) $(CPPFLAGS) $(CFLAGS) -c -o $@ $<
+WITHOUT_MODEL = $(filter-out build/$(1)/tests/harness/model/model.o,$(call OBJECTS,$(1),$(2)))
 .SECONDEXPANSION:
 $(addprefix build/lua54/,$(TESTS) sim): LIBS_lua = $(LIBS_lua54)
 $(addprefix build/lua54/,$(TESTS) sim): build/lua54/%: build/lua54/model54.o \
-    $$(filter-out build/debug/tests/harness/model/model.o,$$(call OBJECTS,debug,$$*))
+    $$(call WITHOUT_MODEL,$$(if $$(filter sim,$$*),release,debug),$$*)
 	$(Q)$(call LINK,debug,$*)
 $(LINKED:%=build/lua54/%): build/debug/$(LINKED_LIBRARY)
 $(LINKED_ENGINE:%=build/lua54/%): $(WORLDS:%=build/debug/%)

@@ -1,15 +1,18 @@
 # `make check`: everything beyond `make test`, in one queue.
 # docs/contributing/testing.md says what it leaves out. It shortens these targets:
 #
-# - The random suites get 2,000 seeds, in the debug build. One test drops 2,000 handles instead of a
-#   million. Each variant of the header's macros gets one compiler.
-# - `lint` leaves gcc's optimizer to the release programs where it can.
-# - The simulator runs 400 plain lives, 120 with TLS, 100 with one address, 40 with a hot key, 200
-#   with one fault, and 300 of each other kind. A third of those with restarts have TLS.
+# - The random suites get 1,000 seeds, under ASan. One test drops 1,000 handles instead of a
+#   million. Only clang compiles most variants of the header.
+# - `lint` runs clang-tidy and shellcheck on the files that differ from the last release. It leaves
+#   gcc's optimizer to the release programs where it can.
+# - The simulator runs 400 plain lives, 120 with TLS, 100 with one address, 100 with five servers,
+#   40 with a hot key, 200 with one fault, and 300 of each other kind. A third of those with
+#   restarts have TLS.
+# - The test of the shared library's interface compares it, and plants no change.
 # - `test-programs` runs 60 programs per sanitizer, and `test-cxx` two of its six variants.
 # - `test-releases` builds the first release, and the newest before the current version.
-# - Each fuzzer tries at most 2,000 inputs, with a fixed seed.
-# - `stress-power` makes two runs on each set-up: see --check in tools/power.sh.
+# - Each fuzzer tries at most 2,000 inputs, with a fixed seed. They include all its seeds.
+# - `stress-power` plants one bug. test_mutex_situations.sh runs the unchanged library.
 # - `mutants` runs with QUICK=1, and with --since for the last 30 commits.
 #
 # make first builds all programs, which keeps every processor busy. Then the suites with real
@@ -18,17 +21,21 @@
 
 # Scripts that compile use clang, which is faster than gcc.
 WITH_CLANG := CC=$(OUR_CLANG) CXX=$(OUR_CLANGXX)
-CHECK_REST := rest QUICK=1 DLOCK_SEEDS=2000 $(WITH_CLANG)
+CHECK_REST := rest QUICK=1 $(WITH_CLANG)
 CHECK_ASAN := asan $(SANITIZER_OPTIONS) DLOCK_SEEDS=1000
 CHECK_MATRIX := matrix QUICK=1 DLOCK_SEEDS=1000 $(WITH_CLANG) TEST_JOBS=2
-CHECK_PORTS := musl glibc2.17 armhf
-MATRIX_PARTS = $(foreach part,$(1),'$(part): tools/matrix.sh run build/matrix $(part)')
+CHECK_PORTS := armhf
+# Debian 13's servers lie between those that are tested, and macOS has the code of FreeBSD. The
+# others are about installing.
+ONLY_IN_MATRIX := redis valkey freebsd two_hiredis python
+MATRIX_PARTS = $(foreach part,$(filter-out $(ONLY_IN_MATRIX),$(1)), \
+    '$(part): tools/matrix.sh run build/matrix $(part)')
 
 CHECK_WAITING := \
     --waiting windows tests/windows/wine.sh \
     --waiting '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(CHECK_PORTS) $(MATRIX_WAITING)) \
-    --waiting '$(CHECK_REST)' $(REST_WAITING) \
-    --waiting 'stress CC=$(OUR_CLANG)' 'power: tools/power.sh --check --jobs 3' \
+    --waiting '$(CHECK_REST)' $(filter-out $(ONLY_IN_REST),$(REST_WAITING)) \
+    --waiting 'stress CC=$(OUR_CLANG)' 'power: tools/power.sh --check --only owner-not-compared' \
     --waiting cxx build/cxx/test_cxx-gcc-11-asan build/cxx/test_cxx-clang-20-tsan \
     --waiting programs 'asan: build/programs/asan --seeds 60' \
     'tsan: build/programs/tsan --seed 61 --seeds 60' \
@@ -43,23 +50,25 @@ CHECK_FUZZ_FLAGS := -seed=1 -runs=2000 -use_cmp=0 -reload=0
 LATELY := $(if $(filter check,$(MAKECMDGOALS)),$(shell git rev-parse -q --verify \
     HEAD~30 2>/dev/null))
 CHECK_MUTANTS := --quick $(LATELY:%=--since=%) $(MUTANTS_FLAGS)
-SIM_KINDS := --quorum=5 --quorum=3 --cluster --shared --sentinels --names
+SIM_KINDS := --quorum=3 --cluster --shared --sentinels --names
 
 # The queue ends with the engine's suites, and a processor would idle beside a slow one.
-SLOW_ENGINE := $(LONG_ENGINE) $(addprefix test_engine_,tls told random renew)
+SLOW_ENGINE := $(filter test_engine_%,$(LONG_TESTS)) \
+    $(addprefix test_engine_,tls told random renew)
 
-# For so few seeds, optimizing the suites takes longer than it saves.
-CHECK_REST_COMPUTING := $(filter-out $(SEEDED:%=build/release/%),$(REST_COMPUTING)) \
-    $(SEEDED:%=build/debug/%)
+# The random suites run under ASan below, and the C++ layer's under both sanitizers.
+ONLY_IN_REST := $(SEEDED:%=build/release/%) build/cxx/test_cxx-own-20-debug
 # For the release programs here, gcc -O2 already compiles the header with fatal warnings: as C with
 # TLS (mutex) and without (sim), and as C++ without (bench/quick).
-CHECK_LINT := $(MAKE) --no-print-directory lint LINT_OPTIMIZED=c++11-tls
+CHECK_LINT := $(MAKE) --no-print-directory lint LINT_OPTIMIZED=c++11-tls \
+    SINCE=$(lastword $(file <tests/releases/commits.txt))
 
 CHECK_COMPUTING := \
     --computing 'lint MAKEFLAGS=' 'lint: $(CHECK_LINT)' \
     --computing mutants 'quick: tools/mutants.sh $(CHECK_MUTANTS)' \
-    --computing sim \
+    --computing sim 'judge: build/release/sim --check-judge' \
     $(foreach kind,$(SIM_KINDS),'$(kind:--%=%): build/release/sim --seeds 300 $(kind)') \
+    'quorum=5: build/release/sim --seeds 100 --quorum=5' \
     'tls: build/release/sim --seeds 100 --tls' \
     'stalls: build/release/sim --seeds 20 --tls --plain --faults stall' \
     'one-address: build/release/sim --seeds 100 --one-address' \
@@ -68,7 +77,7 @@ CHECK_COMPUTING := \
     'restarts: build/release/sim --seeds 200 --restarts --put-backs 1' \
     'tls-restarts: build/release/sim --seeds 100 --restarts --tls --put-backs 1' \
     'plain: build/release/sim --seeds 400 --plain' \
-    --computing '$(CHECK_REST)' tests/building/manual/commands.sh $(CHECK_REST_COMPUTING) \
+    --computing '$(CHECK_REST)' $(filter-out $(ONLY_IN_REST),$(REST_COMPUTING)) \
     --computing '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(MATRIX_COMPUTING)) \
     --computing bench 'quick: $(BENCH_QUICK)' \
     --computing 'fuzz FUZZ_SECONDS=10' \
@@ -85,8 +94,6 @@ $(call TARGET,check,build/matrix/ready build/release/mutex \
     $(call UNNAMED,debug) $(call UNNAMED,check-asan,no examples) $(TARGETS:%=build/check-fuzz/%) \
     $(call MATRIX_USES,$(QUICK_PARSING),$(QUICK_NEWEST),$(CHECK_PORTS)) $(NEEDS_rest) \
     $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint) ld.lld$(CLANG_SUFFIX)=lld$(CLANG_SUFFIX))
-# What tests/building/manual/commands.sh needs beyond the programs of the other suites.
-$(call TARGET,check,build/debug/test_url build/debug/test_engine_many afl-fuzz=afl++ zip=zip)
 CHECK_BEGAN := $(shell date +%s)
 check: export POWER_OBJECTS = $(MUTEX_OBJECTS)
 check: FATAL := -Werror

@@ -1,16 +1,15 @@
 #!/bin/sh
 # Compiles the small programs in compile/ in every way that the header promises to support, with
-# warnings as errors, and runs most. What must not compile has to say why. With QUICK set, each
-# compiler takes half of the variants that differ only in a macro or in the mix of C and C++, and
-# the standards that other scripts use are left out. So are the two builds that test_languages.sh
-# has made with gcc in `make test`.
+# warnings as errors, and runs most. What must not compile has to say why. With QUICK set, only
+# clang takes the standards and the variants that differ in a macro or in the mix of C and C++, and
+# nothing is optimized. `make lint` and test_languages.sh have the standards with gcc.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/building/header/compile.sh
 . tools/packages/clang.sh
 mkdir "$work/gcc" "$work/clang"
-c_elsewhere='c11 c17' cxx_elsewhere='c++17 c++20'
-[ -z "$QUICK" ] || c_elsewhere='' cxx_elsewhere=''
+c_elsewhere='c11 c17' cxx_elsewhere='c++17 c++20' optimizer=-O3
+[ -z "$QUICK" ] || c_elsewhere='' cxx_elsewhere='' optimizer=-O0
 
 files() {
     works "$c: two files, C and C" unit_with.c unit_without.c
@@ -41,32 +40,36 @@ macros() {
     threads=-lpthread
 }
 
+standards() {
+    for c_std in c99 c23 gnu17; do
+        works "$c -std=$c_std" calls.c
+    done
+    for c_std in $c_elsewhere gnu99; do
+        parses "$c -std=$c_std" calls.c
+    done
+    for cxx_std in c++11 c++23; do
+        works "$cxx -std=$cxx_std" calls.cc
+    done
+    for cxx_std in c++14 $cxx_elsewhere gnu++11; do
+        parses "$cxx -std=$cxx_std" calls.cc
+    done
+    c_std='c99'
+    cxx_std='c++11'
+}
+
 # suite C-COMPILER C++-COMPILER
 suite() {
     c=$1
     cxx=$2
     flags=
     threads=-lpthread
-    c_oldest=c99 cxx_oldest=c++11
-    [ -z "$QUICK" ] || [ "$c" != gcc ] || c_oldest='' cxx_oldest=''
-    for c_std in $c_oldest c23 gnu17; do
-        works "$c -std=$c_std" calls.c
-    done
-    for c_std in $c_elsewhere gnu99; do
-        parses "$c -std=$c_std" calls.c
-    done
-    for cxx_std in $cxx_oldest c++23; do
-        works "$cxx -std=$cxx_std" calls.cc
-    done
-    for cxx_std in c++14 $cxx_elsewhere gnu++11; do
-        parses "$cxx -std=$cxx_std" calls.cc
-    done
-
     c_std='c99'
-    cxx_std='c++11'
-    [ "$QUICK" ] && [ "$c" != gcc ] || files
-    [ "$QUICK" ] && [ "$c" = gcc ] || macros
-    flags='-O3 -fPIC -fvisibility=hidden'
+    if [ -z "$QUICK" ] || [ "$c" != gcc ]; then
+        standards
+        files
+        macros
+    fi
+    flags="$optimizer -fPIC -fvisibility=hidden"
     works "$c: $flags" calls.c
     ! said=$(readelf -sW "$place/calls.c.o" | grep -E '(GLOBAL|WEAK) +DEFAULT .* dlock')
     verdict $? "$c: a shared library would then export nothing of dlock" "$said"

@@ -1,6 +1,7 @@
 #!/bin/sh
 # The shared library has the interface that tools/abi describes. Changed copies of the sources show
 # that the comparison detects an incompatible change, and that an upgrade keeps programs working.
+# With QUICK set, it makes no such copy.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
@@ -36,6 +37,10 @@ END
 abi check
 check 'the library has the recorded interface' is "$status" 0
 check 'the description has no absolute path' eval "! grep -q \"='/\" tools/abi/*.xml"
+if [ -n "${QUICK:-}" ]; then
+    echo "$passed passed, $failed failed"
+    exit $((failed > 0))
+fi
 keep today
 cp build/abi/current.xml today
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# What `make lint` rejects, and `make test` with a stale dlock.h. It works in a copy without git.
+# What `make lint` rejects, and `make test` with a stale dlock.h. It works in a copy.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
@@ -61,6 +61,16 @@ check 'make lint finds a new header in src/' grep -q "tidy.sh --together .*src/b
 run 60 make lint/together/src/tls/link.h TOGETHER_src/tls/link.h='src/base/files.h src/base/new.h'
 check 'a finding in one of the headers that are checked together counts' \
     fails_with 'src/base/new.h:2:61: error: Dereference of null'
+
+git init -q && git add -A &&
+    git -c user.name=tests -c user.email= -c commit.gpgsign=false commit -qm it
+echo >>"$new/twice.c" && cp "$new/bad.c" "$new/later.c"
+run 60 make -n lint SINCE=HEAD
+check 'SINCE: a changed file and a new one are checked, and no old one' \
+    eval "says 'tidy.sh $new/twice.c ' && says 'tidy.sh $new/later.c ' &&
+        ! says 'tidy.sh $new/bad.c '"
+run 60 make -n lint SINCE=unknown
+check 'SINCE: without that commit, all files are checked' says "tidy.sh $new/bad.c "
 
 # The real headers of this folder take long, too.
 rm tests/cxx/*.h
