@@ -10,14 +10,15 @@ TLS_LIBS=${TLS_LIBS:--lssl -lcrypto}
 # unless the same command has made it. Strict standards hide POSIX's names, so POSIX is asked for.
 posix=-D_POSIX_C_SOURCE=200809L
 compile() {
+    mode=${2:--c}
     case $1 in
-    *.cc) set -- "$1" "$cxx -std=$cxx_std $flags $2" ;;
-    *) set -- "$1" "$c -std=$c_std $posix $flags $2" ;;
+    *.cc) set -- "$1" "$cxx -std=$cxx_std $flags $mode" ;;
+    *) set -- "$1" "$c -std=$c_std $posix $flags $mode" ;;
     esac
     ! grep -qsxF -- "$2" "$place/$1.made" || return 0
     rm -f "$place/$1.made"
     # shellcheck disable=SC2086 # flags are words
-    $2 $HIREDIS_CFLAGS -I. -Wall -Wextra -Wpedantic -Werror -DDLOCKI_WARNINGS -c \
+    $2 $HIREDIS_CFLAGS -I. -Wall -Wextra -Wpedantic -Werror -DDLOCKI_WARNINGS \
         -o "$place/$1.o" "$here/$1" && echo "$2" >"$place/$1.made"
 }
 

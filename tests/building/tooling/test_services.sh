@@ -11,7 +11,7 @@ mkdir "$bin" "$work/packages"
 for tool in sh sed sort paste uname id mkdir env cat grep ln rm touch; do
     ln -s "$(command -v $tool)" "$bin"
 done
-cp tools/packages/deps.sh "$work/packages"
+cp tools/packages/deps.sh tools/packages/clang.sh "$work/packages"
 sed -E "s,([ \"])/etc/,\1$machine/etc/," tools/packages/services.sh >"$work/packages/services.sh"
 
 # stand_in NAME COMMANDS
