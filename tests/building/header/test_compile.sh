@@ -110,12 +110,12 @@ suite() {
 }
 
 # Each pair of compilers has a directory, and a processor if there are two.
-for c in gcc clang; do
+for kind in gcc clang; do
     (
-        place=$work/$c
-        case $c in gcc) suite gcc g++ ;; *) suite "$clang" "$clangxx" ;; esac
-        echo "$passed $failed" >"$work/$c.count"
-    ) >"$work/$c.log" 2>&1 &
+        place=$work/$kind
+        case $kind in gcc) suite gcc g++ ;; *) suite "$clang" "$clangxx" ;; esac
+        echo "$passed $failed" >"$work/$kind.count"
+    ) >"$work/$kind.log" 2>&1 &
     children="$children $!"
 done
 wait
