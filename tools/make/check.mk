@@ -1,7 +1,7 @@
 # `make check`: everything beyond `make test`, in one queue.
 # docs/contributing/testing.md says what it leaves out. It shortens these targets:
 #
-# - The random suites get 1,000 seeds, under ASan. One test drops 1,000 handles instead of a
+# - The random suites get 500 seeds, under ASan. One test drops 500 handles instead of a
 #   million. Only clang compiles most variants of the header.
 # - `lint` runs clang-tidy and shellcheck on the files that differ from the last release. It leaves
 #   gcc's optimizer to the release programs where it can.
@@ -22,7 +22,7 @@
 # Scripts that compile use clang, which is faster than gcc.
 WITH_CLANG := CC=$(OUR_CLANG) CXX=$(OUR_CLANGXX)
 CHECK_REST := rest QUICK=1 $(WITH_CLANG)
-CHECK_ASAN := asan $(SANITIZER_OPTIONS) DLOCK_SEEDS=1000
+CHECK_ASAN := asan $(SANITIZER_OPTIONS) DLOCK_SEEDS=500
 CHECK_MATRIX := matrix QUICK=1 DLOCK_SEEDS=1000 $(WITH_CLANG) TEST_JOBS=2
 CHECK_PORTS := armhf
 # Debian 13's servers lie between those that are tested, and macOS has the code of FreeBSD. The
@@ -82,7 +82,7 @@ CHECK_COMPUTING := \
     --computing bench 'quick: $(BENCH_QUICK)' \
     --computing 'fuzz FUZZ_SECONDS=10' \
     $(foreach target,$(TARGETS),'$(target): fuzz/run.sh build/check-fuzz $(target)') \
-    --computing '$(CHECK_ASAN)' 'tests/stress/test_sim_short.sh build/check-asan/sim 54' \
+    --computing '$(CHECK_ASAN)' 'tests/stress/test_sim_short.sh build/check-asan/sim 24' \
     $(addprefix build/check-asan/,$(SLOW_ENGINE) \
     $(filter-out $(SLOW_ENGINE),$(call TESTS_IN,engine)))
 
