@@ -31,6 +31,9 @@ ONLY_IN_MATRIX := redis valkey freebsd two_hiredis python
 MATRIX_PARTS = $(foreach part,$(filter-out $(ONLY_IN_MATRIX),$(1)), \
     '$(part): tools/matrix.sh run build/matrix $(part)')
 
+# The random suites run under ASan below, and the C++ layer's under both sanitizers.
+ONLY_IN_REST := $(SEEDED:%=build/release/%) build/cxx/test_cxx-own-20-debug
+
 CHECK_WAITING := \
     --waiting windows tests/windows/wine.sh \
     --waiting '$(CHECK_MATRIX)' $(call MATRIX_PARTS,$(CHECK_PORTS) $(MATRIX_WAITING)) \
@@ -56,8 +59,6 @@ SIM_KINDS := --quorum=3 --cluster --shared --sentinels --names
 SLOW_ENGINE := $(filter test_engine_%,$(LONG_TESTS)) \
     $(addprefix test_engine_,tls told random renew)
 
-# The random suites run under ASan below, and the C++ layer's under both sanitizers.
-ONLY_IN_REST := $(SEEDED:%=build/release/%) build/cxx/test_cxx-own-20-debug
 # For the release programs here, gcc -O2 already compiles the header with fatal warnings: as C with
 # TLS (mutex) and without (sim), and as C++ without (bench/quick).
 CHECK_LINT := $(MAKE) --no-print-directory lint LINT_OPTIMIZED=c++11-tls \
