@@ -11,6 +11,13 @@ offline='--no-index --no-cache-dir --no-build-isolation'
 # shellcheck disable=SC2086 # words
 pip() { run 400 "$python" -m pip "$@" --quiet $offline; }
 
+# These run only in test_package.sh. greenlet copies stacks, which ASan takes for errors, and ASan
+# makes system calls of its own. The others are slow, and reach no further code of the extension.
+plain='test_green.py or test_cost.py or test_recipes.py or test_transfers.py or test_interrupts.py
+    or test_decorator or test_generators.py or test_own_wait.py or test_imports.py
+    or stays_held_until_the_close or stored_or_passed_on or is_logged_once'
+plain=$(echo "$plain" | xargs)
+
 # After check_out. Otherwise make would download the libraries again in the checkout.
 borrow_venv() {
     mkdir -p "$checkout/build"

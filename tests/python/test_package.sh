@@ -108,7 +108,10 @@ run 200 env -C "$work" "$python" -m mypy --strict --cache-dir=/dev/null \
     "$PWD/tests/python/typed.py"
 check 'mypy checks a program against the installed package' is "$status" 0
 
-# test_package_asan.sh runs these long tests, which interrupt or crowd the extension.
-run_pytest "$python" -m pytest -k 'not ctrl_c_at_each_bytecode and not 5000_tasks'
+# test_package_asan.sh runs these long tests, which interrupt or crowd the extension. With QUICK
+# set, none of its other tests is repeated here either.
+chosen='not ctrl_c_at_each_bytecode and not 5000_tasks'
+[ -z "${QUICK-}" ] || chosen="$chosen and ($plain)"
+run_pytest "$python" -m pytest -k "$chosen"
 
 conclude
