@@ -3,6 +3,7 @@
 #
 # - The random suites get 500 seeds, under ASan. One test drops 500 handles instead of a
 #   million. Only clang compiles most variants of the header.
+# - The model of a server is compared with a real one in 1,000 sequences.
 # - `lint` runs clang-tidy and shellcheck on the files that differ from the last release. It leaves
 #   gcc's optimizer to the release programs where it can.
 # - The simulator runs 400 plain lives, 120 with TLS, 100 with one address, 100 with five servers,
@@ -21,7 +22,7 @@
 
 # Scripts that compile use clang, which is faster than gcc.
 WITH_CLANG := CC=$(OUR_CLANG) CXX=$(OUR_CLANGXX)
-CHECK_REST := rest QUICK=1 $(WITH_CLANG)
+CHECK_REST := rest QUICK=1 DLOCK_SEEDS=1000 $(WITH_CLANG)
 CHECK_ASAN := asan $(SANITIZER_OPTIONS) DLOCK_SEEDS=500
 CHECK_MATRIX := matrix QUICK=1 DLOCK_SEEDS=1000 $(WITH_CLANG) TEST_JOBS=2
 CHECK_PORTS := armhf
