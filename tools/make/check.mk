@@ -60,9 +60,9 @@ SIM_KINDS := --quorum=3 --cluster --shared --sentinels --names
 SLOW_ENGINE := $(filter test_engine_%,$(LONG_TESTS)) \
     $(addprefix test_engine_,tls told random renew)
 
-# For the release programs here, gcc -O2 already compiles the header with fatal warnings: as C with
-# TLS (mutex) and without (sim), and as C++ without (bench/quick).
-CHECK_LINT := $(MAKE) --no-print-directory lint LINT_OPTIMIZED=c++11-tls \
+# For the release programs here, gcc -O2 already compiles the header without TLS, with fatal
+# warnings: as C (sim), and as C++ (bench/quick).
+CHECK_LINT := $(MAKE) --no-print-directory lint LINT_OPTIMIZED=c99-tls \
     SINCE=$(lastword $(file <tests/releases/commits.txt))
 
 CHECK_COMPUTING := \
@@ -91,13 +91,13 @@ CHECK_COMPUTING := \
 CHECK_QUEUE := $(CHECK_WAITING) $(CHECK_COMPUTING)
 
 # The first of them fetches packages, so it starts while the compilers have other work.
-$(call TARGET,check,build/matrix/ready build/release/mutex \
+$(call TARGET,check,build/matrix/ready build/release/any-clock.so \
     $(filter-out build/matrix build/check-fuzz,$(call BUILT_FOR,$(CHECK_QUEUE))) \
     $(call UNNAMED,debug) $(call UNNAMED,check-asan,no examples) $(TARGETS:%=build/check-fuzz/%) \
     $(call MATRIX_USES,$(QUICK_PARSING),$(QUICK_NEWEST),$(CHECK_PORTS)) $(NEEDS_rest) \
     $(GOAL_test-windows) $(GOAL_mutants) $(GOAL_lint) ld.lld$(CLANG_SUFFIX)=lld$(CLANG_SUFFIX))
 CHECK_BEGAN := $(shell date +%s)
-check: export POWER_OBJECTS = $(MUTEX_OBJECTS)
+check: export POWER_OBJECTS = $(call WITHOUT_LIBRARY,debug,mutex)
 check: FATAL := -Werror
 # Full debug information is slow to make, and a report needs only line numbers.
 $(foreach name,debug release asan tsan hiredis,$(eval check: $(name)_FLAGS += -g1))
