@@ -329,15 +329,13 @@ check 'a server that is gone: SIGINT ends the run soon' eval "is $status 130 && 
 
 # --------------------------------------------------------------------------- a lock that is none
 
-# broken DEFECT SED OPTIONS...: a program whose header was changed so has to find it out. Only
-# link.c has the code of the header.
+# broken DEFECT SED OPTIONS...: a program whose header was changed so has to find it out.
 broken() {
     defect=$1
     change=$2
     shift 2
-    sed "$change" dlock.h >"$work/broken/dlock.h"
     rm -f "$work/mutex" "$work/json"
-    check "$defect: builds" builds
+    check "$defect: builds" plants mutex "$change"
     run 60 "$work/mutex" --json "$work/json" --svg "$work/svg" --junit "$work/xml" "$@"
     check "$defect: JUnit has a failure" junit '[1-6]' 0 '[0-9]*'
     check "$defect: status 1" is "$status" 1
@@ -348,20 +346,9 @@ broken() {
     check "$defect: and marks it" svg_marks_what_it_names
     leaves_nothing "$defect"
 }
-compile() { ${CC:-cc} -std=gnu23 "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} "$@" >"$out" 2>&1; }
-builds() {
-    # shellcheck disable=SC2046,SC2086 # words
-    ! cmp -s dlock.h "$work/broken/dlock.h" &&
-        compile -o "$work/mutex" stress/shared/servers/link.c "$work"/objects/*.o \
-            ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -lpthread
-}
 
-mkdir "$work/broken" "$work/objects"
-for source in stress/shared/*/*.c stress/mutex/*.c stress/mutex/*/*.c tests/harness/servers/*.c \
-    tests/harness/proxy/relay.c; do
-    [ "$source" = stress/shared/servers/link.c ] ||
-        check "$source: compiles" compile -c -o "$work/objects/$(basename "$source").o" "$source"
-done
+. tests/stress/planted.sh
+check 'the other files compile' find_objects mutex
 broken 'whoever asks is granted' \
     "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/; s/expiry, 'NX'/expiry/" \
     --seconds 2 --faults none

@@ -9,7 +9,7 @@
 set -u
 
 network=${1:?usage: sh tests/stress/test_network.sh PATH-OF-NETWORK}
-. tests/harness/shell/checks.sh
+. tests/harness/shell/story.sh
 
 # ------------------------------------------------------------------------------- what is wrong
 
@@ -40,12 +40,6 @@ refuses() {
     check "$who: status 2" is "$status" 2
     check "$who: says why" says "$text"
     leaves_nothing "$who"
-}
-
-end_here() {
-    echo "$passed passed, $failed failed"
-    [ "$failed" -eq 0 ]
-    exit
 }
 
 if [ "$(id -u)" -ne 0 ]; then
@@ -108,19 +102,10 @@ leaves_nothing failovers
 
 # --------------------------------------------------------------------------- a lock that is none
 
-# Only link.c has the code of the header.
-mkdir "$work/broken"
-builds() {
-    sed "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/
-        s/expiry, 'NX'/expiry/" dlock.h >"$work/broken/dlock.h"
-    # shellcheck disable=SC2086 # words
-    ! cmp -s dlock.h "$work/broken/dlock.h" &&
-        ${CC:-cc} -std=gnu23 "-I$work/broken" -I. ${HIREDIS_CFLAGS:-} -o "$work/network" \
-            stress/shared/*/*.c stress/network/*.c tests/harness/proxy/relay.c \
-            tests/harness/servers/*.c \
-            ${HIREDIS_LIBS:--lhiredis} ${TLS_LIBS:--lssl -lcrypto} -lpthread >"$out" 2>&1
-}
-check 'whoever asks is granted: builds' builds
+. tests/stress/planted.sh
+check 'the other files compile' find_objects network
+check 'whoever asks is granted: builds' plants network \
+    "s/if kind ~= '' or call('EXISTS', lock_key, queue_key) > 0/if false/; s/expiry, 'NX'/expiry/"
 run 60 "$work/network" --cases refused-4
 check 'whoever asks is granted: status 1' is "$status" 1
 check 'whoever asks is granted: says so' says 'held the lock at the same time'
