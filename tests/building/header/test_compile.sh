@@ -1,8 +1,9 @@
 #!/bin/sh
 # Compiles the small programs in compile/ in every way that the header promises to support, with
 # warnings as errors, and runs most. What must not compile has to say why. With QUICK set, only
-# clang takes the standards and the variants that differ in a macro or in the mix of C and C++, and
-# nothing is optimized. `make lint` and test_languages.sh have the standards with gcc.
+# clang takes the standards and the variants that differ in a macro, in exceptions or in the mix of
+# C and C++, and nothing is optimized. `make lint` and test_languages.sh have the standards with
+# gcc.
 
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/building/header/compile.sh
@@ -40,6 +41,21 @@ macros() {
     threads=-lpthread
 }
 
+without_features() {
+    flags='-fno-exceptions -fno-rtti'
+    works "$cxx: $flags" unit_with.cc no_exceptions.cc
+    works "$cxx: $flags, the C++ layer" unit_with.cc layer.cc
+
+    flags=-DDLOCK_NO_THREADS
+    threads=
+    for program in calls.c calls.cc; do
+        works "$c: DLOCK_NO_THREADS, $program" $program
+        ! said=$(nm -u "$place/$program.o" | grep -E 'pthread_|sem_')
+        verdict $? "$c: DLOCK_NO_THREADS needs nothing of pthread, $program" "$said"
+    done
+    threads=-lpthread
+}
+
 standards() {
     for c_std in c99 c23 gnu17; do
         works "$c -std=$c_std" calls.c
@@ -68,6 +84,7 @@ suite() {
         standards
         files
         macros
+        without_features
     fi
     flags="$optimizer -fPIC -fvisibility=hidden"
     works "$c: $flags" calls.c
@@ -82,18 +99,6 @@ suite() {
     ! said=$(compile unnamed_lock.cc 2>&1) && echo "$said" | grep -q 'give the lock a name'
     verdict $? "$cxx: so is a lock without a name" "$said"
     works "$cxx: using namespace dlock brings no new name" using_namespace.cc
-
-    flags='-fno-exceptions -fno-rtti'
-    works "$cxx: $flags" unit_with.cc no_exceptions.cc
-    works "$cxx: $flags, the C++ layer" unit_with.cc layer.cc
-
-    flags=-DDLOCK_NO_THREADS
-    threads=
-    for program in calls.c calls.cc; do
-        works "$c: DLOCK_NO_THREADS, $program" $program
-        ! said=$(nm -u "$place/$program.o" | grep -E 'pthread_|sem_')
-        verdict $? "$c: DLOCK_NO_THREADS needs nothing of pthread, $program" "$said"
-    done
 
     flags=
     refuses "$c: DLOCK_MALLOC alone" DLOCK_FREE malloc_alone.c
