@@ -21,7 +21,6 @@ static struct {
     int opened;
     unsigned flags_wrong;
     unsigned char next;   /* the bytes are numbered, whoever gives them */
-    bool wrote_outside;
 } fake;
 
 static struct {

@@ -266,7 +266,7 @@ static inline void fake_close(void *world, int fd)
         }
     }
     socket->open = false;
-    socket->closed_at = our->vanishes ? DLOCKI_NEVER : socket_due(our, socket);
+    socket->closed_at = socket_due(our, socket);
     our->open_sockets--;
     server_forget(our, socket);
 }

@@ -109,7 +109,6 @@ struct world {
     bool no_descriptors;
     bool limits_backlog;   /* else too many connections to a stopped server fail the test */
     bool no_watches; /* a set of descriptors accepts none */
-    bool vanishes; /* the server never learns that the library closes a connection    */
     bool direct;   /* no proxy goes on sending what the library has aborted            */
     bool one_byte; /* send takes one, then EAGAIN                                    */
     bool no_random;
