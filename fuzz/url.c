@@ -441,20 +441,10 @@ static void helpers_check(const char *key, size_t length)
 /* ----------------------------------------------------------------------------------- a factory */
 
 struct told {
-    struct fuzz_memory memory;
+    struct fuzz_memory memory;   /* first, for fuzz_alloc */
     int done;
     bool answer;
 };
-
-static void *told_alloc(size_t size, void *user)
-{
-    return fuzz_alloc(size, &((struct told *)user)->memory);
-}
-
-static void told_free(void *pointer, void *user)
-{
-    fuzz_free(pointer, &((struct told *)user)->memory);
-}
 
 static void told_done(dlock_lock *lock, bool answer, void *user)
 {
@@ -638,7 +628,7 @@ static void text_try(const char *name, const char *url, const char *value)
 {
     struct nowhere world = {.now = 1000};
     struct told told = {0};
-    dlock_config config = {.alloc = told_alloc, .free = told_free, .user = &told};
+    dlock_config config = {.alloc = fuzz_alloc, .free = fuzz_free, .user = &told};
     dlock_options options = {0};
     dlock_lock lock = DLOCK_INIT;
     const char *key = "k";
@@ -702,8 +692,8 @@ static void lines_try(struct fuzz_input input)
     dlock_factory *factory;
     dlocki_url *url = url_try(url_text);
     numbers_take(numbers, &options, &config);
-    config.alloc = told_alloc;
-    config.free = told_free;
+    config.alloc = fuzz_alloc;
+    config.free = fuzz_free;
     config.user = &told;
     if (options.key_length > input.left) {
         options.key_length = input.left;

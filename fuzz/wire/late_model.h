@@ -13,24 +13,14 @@
 enum { LATE_CALLS = 8, LATE_CASES = 40 };
 
 struct late {
+    struct fuzz_memory memory;   /* first, for fuzz_alloc */
     struct late_servers servers;
-    struct fuzz_memory memory;
     dlock_factory *factory;
     dlock_lock lock;
     int listed;
 };
 
 static const char *late_url;   /* of the current input */
-
-static void *late_alloc(size_t size, void *user)
-{
-    return fuzz_alloc(size, &((struct late *)user)->memory);
-}
-
-static void late_free(void *pointer, void *user)
-{
-    fuzz_free(pointer, &((struct late *)user)->memory);
-}
 
 static void late_event(const dlock_event *event, void *user)
 {
@@ -143,7 +133,7 @@ static void late_case(void)
     struct late_network *network = &late.servers.network;
     const dlocki_kernel kernel = late_kernel_draw();
     const dlock_config config = {
-        .alloc = late_alloc, .free = late_free, .on_event = late_event, .user = &late};
+        .alloc = fuzz_alloc, .free = fuzz_free, .on_event = late_event, .user = &late};
     network->mock.serve = late_serve;
     network->mock.readable_at = late_readable_at;
     late.factory = mock_open(&network->mock, &kernel, late_url, &config);
