@@ -74,7 +74,7 @@ private:
         pause_ms(static_cast<long>(number * PERIOD_MS / CLIENTS));
 
         dlock_error error = dlock_error();
-        dlock_factory *factory = dlock_open(url_.c_str(), nullptr, &error);
+        dlock_factory *factory = bench::open_settled(url_.c_str(), &error);
         dlock_options options = dlock_options();
         options.wait_ms = ANSWER_MS;
         dlock_lock lock = DLOCK_INIT;

@@ -53,7 +53,7 @@ public:
     many(const scene &with, size_t count, uint64_t dlock_stats::*counted)
         : with_(with), locks_(count), counted_(counted)
     {
-        dlock_config config = dlock_config();
+        dlock_config config = bench::settled();
         dlock_error error = dlock_error();
         config.on_event = [](const dlock_event *, void *) {}; /* as in a program with a log */
         config.alloc = take;

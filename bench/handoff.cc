@@ -197,7 +197,7 @@ public:
     ours(const char *url, const std::string &key) : key_(key)
     {
         options_.wait_ms = DLOCK_FOREVER;
-        factory_ = dlock_open(url, nullptr, &error_);
+        factory_ = bench::open_settled(url, &error_);
     }
     ~ours() override { dlock_close(factory_); }
 

@@ -12,7 +12,7 @@
 
 class layer {
 public:
-    explicit layer(const char *url) : locks_(url), mutex_(locks_, "orders:48") {}
+    explicit layer(const char *url) : locks_(url, bench::settled()), mutex_(locks_, "orders:48") {}
 
     /* What a mutex asks of the library. */
     static dlock_options mutex_options()

@@ -34,7 +34,7 @@ public:
     /* The server reads once for each round trip. Seats belong to one lock. */
     double trips(int count, bool are_seats)
     {
-        owned_factory holder(open_with(home_.url().c_str(), dlock_config()));
+        owned_factory holder(open_with(home_.url().c_str(), bench::settled()));
         dlock_options options = dlock_options();
         options.expiry_ms = 600000;
         options.holders = are_seats ? count : 0;
@@ -61,7 +61,7 @@ public:
     /* Lists the locks with a new factory. They must have this many holders. */
     void list(int holders)
     {
-        owned_factory factory(open_with(home_.url().c_str(), dlock_config()));
+        owned_factory factory(open_with(home_.url().c_str(), bench::settled()));
         dlock_error error;
         dlock_each *count = [](const dlock_listing *lock, void *left) {
             *static_cast<int *>(left) -= static_cast<int>(lock->info.holders);

@@ -163,7 +163,7 @@ void print_threads(int threads, const measured &of, const std::string &rest)
 bool measure_threads(const scene &with)
 {
     dlock_error error = dlock_error();
-    dlock_factory *factory = dlock_open(with.url, nullptr, &error);
+    dlock_factory *factory = bench::open_settled(with.url, &error);
     if (factory == nullptr) {
         failure = error.text;
         return false;
@@ -207,7 +207,7 @@ public:
         options_.on_lost = on_lost;
         options_.user = this;
         dlock_error error = dlock_error();
-        factory_ = dlock_open(with.url, nullptr, &error);
+        factory_ = bench::open_settled(with.url, &error);
         if (factory_ == nullptr) {
             failure = error.text;
         }

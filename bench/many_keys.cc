@@ -90,7 +90,7 @@ bool print_row(const char *what, const series &ours, const series &trip)
 bool measure(int port, double seconds)
 {
     distant_server server(port);
-    owned_factory factory(open_with(server.url(), dlock_config()));
+    owned_factory factory(open_with(server.url(), bench::settled()));
     std::vector<dlock_lock> locks(KEYS);
     std::string names[KEYS];
     const char *keys[KEYS];

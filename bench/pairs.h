@@ -41,7 +41,7 @@ inline dlock_factory *open_factory(const char *url,
                                    void (*on_event)(const dlock_event *, void *) = nullptr,
                                    void *user = nullptr)
 {
-    dlock_config config = dlock_config();
+    dlock_config config = bench::settled();
     config.connect_timeout_ms = ANSWER_MS;
     config.command_timeout_ms = ANSWER_MS;
     config.on_event = on_event;

@@ -29,7 +29,7 @@ def private_locks() -> Iterator[dlock.Locks]:
             ["sh", script, "--port", "0", "--unixsocket", f"{folder}/socket", "--save", "",
              "--dir", folder], stdout=subprocess.DEVNULL)
         try:
-            with dlock.Locks(f"unix://{folder}/socket") as locks:
+            with dlock.Locks(f"unix://{folder}/socket?abstain_ms=0") as locks:
                 locks.acquire("key", wait=9).release()
                 yield locks
         finally:

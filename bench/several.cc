@@ -80,7 +80,7 @@ struct group : nodes {
 struct client {
     client(const std::string &url, const char *its_key) : key(its_key)
     {
-        dlock_config config = dlock_config();
+        dlock_config config = bench::settled();
         config.command_timeout_ms = TIMEOUT_MS;
         factory.reset(failure.empty() ? open_with(url.c_str(), config) : nullptr);
         if (factory) {

@@ -476,14 +476,14 @@ int main(int argc, char **argv)
     const char *url = wanted.url != nullptr ? wanted.url : server.url().c_str();
     redisContext *context = bench::connect_url(url, &failure);
     dlock_error error = dlock_error();
-    dlock_factory *factory = dlock_open(url, nullptr, &error);
+    dlock_factory *factory = bench::open_settled(url, &error);
     others by = {nullptr, nullptr, nullptr};
     if (wanted.url == nullptr && factory != nullptr) {
-        dlock_config config = dlock_config();
+        dlock_config config = bench::settled();
         std::string direct = "redis://127.0.0.1:" + std::to_string(plain_port);
         config.tls_ca_file = port.authority.file;
-        by.direct = dlock_open(direct.c_str(), nullptr, &error);
-        by.led = dlock_open(guide.url().c_str(), nullptr, &error);
+        by.direct = bench::open_settled(direct.c_str(), &error);
+        by.led = bench::open_settled(guide.url().c_str(), &error);
         by.secure = dlock_open(port.url().c_str(), &config, &error);
     }
     if (context == nullptr || factory == nullptr ||

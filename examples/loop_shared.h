@@ -12,11 +12,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <unistd.h>
 
 enum { FINE = 0, BROKEN = 1, COULD_NOT_RUN = 2, USAGE = 64, SIGNALLED = 128 };
 
-enum { LOCKS_DEFAULT = 1000, LOCKS_MAX = 100000, QUEUE_TRIES = 20 };
+enum { LOCKS_DEFAULT = 1000, LOCKS_MAX = 100000, QUEUE_TRIES = 100 };
 
 struct setting {
     const char *program;
@@ -130,6 +131,9 @@ static void await_queue(const struct setting *setting, dlock_factory *factory)
         (void)dlock_inspect(factory, setting->key, 0, &info, &error);
         if (error.code != DLOCK_OK || info.waiters > 0) {
             return;
+        }
+        if (!info.held) {   /* a server that has just started grants nothing for a second */
+            (void)nanosleep(&(struct timespec){.tv_nsec = 20000000}, NULL);
         }
     }
 }

@@ -13,7 +13,8 @@
 static inline int client_run(int count, char **words)
 {
     dlock_error error = {.text = "usage: client URL EXPIRY_MS PAIRS"};
-    dlock_factory *factory = count == 4 ? dlock_open(words[1], NULL, &error) : NULL;
+    const dlock_config settled = {.abstain_ms = DLOCK_NO_ABSTAIN};   /* the server is young */
+    dlock_factory *factory = count == 4 ? dlock_open(words[1], &settled, &error) : NULL;
     if (factory == NULL) {
         fprintf(stderr, "%s\n", error.text);
         return 1;

@@ -69,8 +69,10 @@ int main(int argc, char **argv)
     const std::string target = argc > 1 ? argv[1] : "";
     const bool is_url = target.find("://") != std::string::npos;
     dlock_error error = dlock_error();
+    dlock_config settled = dlock_config();
+    settled.abstain_ms = DLOCK_NO_ABSTAIN;   /* the server is young */
     dlock_factory *factory =
-        dlock_open((is_url ? target : "redis://127.0.0.1:" + target).c_str(), nullptr, &error);
+        dlock_open((is_url ? target : "redis://127.0.0.1:" + target).c_str(), &settled, &error);
     if (factory == nullptr) {
         printf("failed %s\n", error.text);
         return 1;

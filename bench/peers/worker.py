@@ -29,7 +29,8 @@ def take_turns(lock, hold, until):
 
 
 client = redis.Redis("127.0.0.1", int(sys.argv[1]))
-locks = dlock.Locks("".join(sys.argv[2:]) or f"redis://127.0.0.1:{sys.argv[1]}")
+url = "".join(sys.argv[2:]) or f"redis://127.0.0.1:{sys.argv[1]}"
+locks = dlock.Locks(f"{url}?abstain_ms=0")  # the server is young
 for line in sys.stdin:
     library, hold_ms, until = line.split()
     try:

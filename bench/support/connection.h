@@ -10,6 +10,20 @@
 
 namespace bench {
 
+/* A private server is young. With this config, a factory measures it as a settled one. */
+inline dlock_config settled()
+{
+    dlock_config config = dlock_config();
+    config.abstain_ms = DLOCK_NO_ABSTAIN;
+    return config;
+}
+
+inline dlock_factory *open_settled(const char *url, dlock_error *error)
+{
+    const dlock_config config = settled();
+    return dlock_open(url, &config, error);
+}
+
 /* Blocking hiredis at the server that a URL names. NULL: *failure says why. */
 inline redisContext *connect_url(const char *text, std::string *failure)
 {

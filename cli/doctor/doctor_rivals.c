@@ -32,6 +32,16 @@ static struct contest contest_for(struct report *report, const char *key)
     return contest;
 }
 
+/* On a young server, a rival's grant would leave a fence key in spite of no_fence. */
+static dlock_config rival_config(const struct report *report)
+{
+    dlock_config config = report->config;
+    if (report->setup.quorum == 0) {
+        config.abstain_ms = DLOCK_NO_ABSTAIN;
+    }
+    return config;
+}
+
 static bool hold_key(struct contest *contest)
 {
     dlock_lock *held = &contest->held;
@@ -67,7 +77,7 @@ bool check_rivals(struct report *report, const char *key)
     dlock_error failure = {.code = DLOCK_OK};
     enum outcome outcome = RIVAL_BUSY;
     for (int i = 0; i < RIVALS && outcome != RIVAL_GRANTED; i++) {
-        dlock_factory *factory = login_open(report->url, report->config, &contest.why);
+        dlock_factory *factory = login_open(report->url, rival_config(report), &contest.why);
         outcome = challenge(&contest, factory);
         failure = outcome == RIVAL_FAILED ? contest.why : failure;
         dlock_close(factory);
@@ -126,7 +136,7 @@ static enum outcome challenge_at(struct contest *contest, const dlocki_tool_host
                                  const char *address)
 {
     struct report *report = contest->report;
-    dlock_config config = report->config;
+    dlock_config config = rival_config(report);
     config.host = address;
     config.port = host->port;
     config.tls_server_name = host->tls_name;

@@ -46,12 +46,13 @@ static FUZZ_PLAIN uint64_t exchange_key(const char *bytes, size_t count)
 static inline char exchange_letter(const struct fuzz_reply *words)
 {
     static const char letters[DLOCKI_SCRIPTS] = {
-        [DLOCKI_SCRIPT_ACQUIRE] = 'a',  [DLOCKI_SCRIPT_EXTEND] = 'e',
-        [DLOCKI_SCRIPT_RELEASE] = 'r',  [DLOCKI_SCRIPT_INSPECT] = 'i',
-        [DLOCKI_SCRIPT_BREAK] = 'b',    [DLOCKI_SCRIPT_ONCE] = 'o',
-        [DLOCKI_SCRIPT_SCAN] = 's',     [DLOCKI_SCRIPT_CLIENTS] = 'c',
-        [DLOCKI_SCRIPT_SHARD] = 'h',    [DLOCKI_SCRIPT_RUN_ID] = 'n',
-        [DLOCKI_SCRIPT_STEP_OUT] = 't',
+        [DLOCKI_SCRIPT_ACQUIRE] = 'a',       [DLOCKI_SCRIPT_EXTEND] = 'e',
+        [DLOCKI_SCRIPT_RELEASE] = 'r',       [DLOCKI_SCRIPT_INSPECT] = 'i',
+        [DLOCKI_SCRIPT_BREAK] = 'b',         [DLOCKI_SCRIPT_ONCE] = 'o',
+        [DLOCKI_SCRIPT_SCAN] = 's',          [DLOCKI_SCRIPT_CLIENTS] = 'c',
+        [DLOCKI_SCRIPT_SHARD] = 'h',         [DLOCKI_SCRIPT_RUN_ID] = 'n',
+        [DLOCKI_SCRIPT_STEP_OUT] = 't',      [DLOCKI_SCRIPT_MARK] = 'k',
+        [DLOCKI_SCRIPT_RELEASE_CLAIM] = 'r',
     };
 
     FUZZ_CHECK(words->texts[0] != NULL);

@@ -44,6 +44,7 @@ inline dlock::factory impatient_factory(scene &s)
 {
     dlock_config config = DLOCK_INIT;
     config.connect_timeout_ms = config.command_timeout_ms = 400;
+    config.abstain_ms = DLOCK_NO_ABSTAIN;
     return dlock::factory(s.server.url, config);
 }
 

@@ -273,6 +273,7 @@ TEST(lock_tries_again_if_a_grant_expires_during_a_callback)
 {
     bool has_stalled = false;
     dlock_config config = DLOCK_INIT;
+    config.abstain_ms = DLOCK_NO_ABSTAIN;
     config.user = &has_stalled;
     config.on_event = [](const dlock_event *event, void *user) {
         if (event->kind == DLOCK_EVENT_ACQUIRED && !*static_cast<bool *>(user)) {

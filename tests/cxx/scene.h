@@ -65,6 +65,7 @@ struct scene {
     {
         dlock_config config = DLOCK_INIT;
         config.connect_timeout_ms = config.command_timeout_ms = 30000;
+        config.abstain_ms = DLOCK_NO_ABSTAIN;
         return dlock::factory(server.url, config);
     }
     bool has(const char *key) { return server_integer(&server, "EXISTS %s", key) == 1; }

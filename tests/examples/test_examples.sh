@@ -53,6 +53,10 @@ one_thread() {
     [ -d "$1" ] && [ $# -le "$most" ]
 }
 
+run 60 "$build/loop_poll" --url "$url" --key key:new --locks 200
+check 'loop_poll: in order, also on a server that has just started' \
+    says_only '200 of 200 locks acquired, in order of arrival, on 2 connections'
+
 for name in $programs; do
     program=$build/$name
     key=key:$name

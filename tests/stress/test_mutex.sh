@@ -384,7 +384,7 @@ crash='--seconds 40 --fail-fast --faults lose-server --processes 1 --hold-us 200
 broken 'no lock is put back' 's/&& dlocki_may_put_back(node, lock)/\&\& false/' $crash
 check 'no lock is put back: the crashes show it' json not_put_back 1
 # shellcheck disable=SC2086 # words
-broken 'no rival waits after a crash' 's/&& !dlocki_skips_grace(node, lock)/\&\& false/' $crash
+broken 'no rival waits after a crash' 's/has_grace ? DLOCKI_NEVER : 0/0 * has_grace/' $crash
 check 'no rival waits after a crash: the crashes show it' json '(early_rivals|not_put_back)' 1
 
 echo "$passed passed, $failed failed"

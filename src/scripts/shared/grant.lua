@@ -6,9 +6,10 @@ local function grant(owner, lease, kind, inbox, queued_at, now, sharers, is_free
   local fence, failure = '0', nil
   if sharers and sharers.count > 0 then
     fence = sharers.fence
-  elseif kind ~= 'n' then
+  elseif kind ~= 'n' or ARGV[8] == 'trace' then
     local next_fence = include 'shared/next_fence'
-    fence, failure = next_fence(now, lease + DLOCKI_FENCE_BRIEF_MS, lease)
+    fence, failure = next_fence(now, lease + DLOCKI_FENCE_BRIEF_MS, kind ~= 'n' and lease)
+    if kind == 'n' then fence = '0' end
   end
   if not fence then return nil, failure end
 

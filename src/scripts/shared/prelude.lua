@@ -6,10 +6,16 @@
 -- queue_key  A sorted set of tickets; see parse_ticket.lua.
 -- fence_key  A sorted set. Negative scores count only while the lock is shared:
 --              f                        the last fence
+--              j                        the last trace of a holder that has raised no fence
+--              j and a seat             the same, for that seat
 --              b, s                     the mark of a break; see leave_mark.lua
 --              a sharer's owner         minus the end of its lease: longest first
 --              that owner without dl1-  its seat minus DLOCKI_SEATS
 --              an owner, ' ', an id     0: the factory with this id has adopted it
+--
+-- ARGV[8] of acquire, join, release and step_out is about a young server (net/restart.h):
+--   check  If the server is young, the script grants nothing.
+--   trace  The server is young, so each grant raises the fence or stores j.
 --
 -- A script that fails half-way must not leave the lock held. So lock_key is set last
 -- or deleted again, and commands that may fail while it is held use `try`, which returns

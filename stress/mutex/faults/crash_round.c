@@ -36,6 +36,7 @@ struct contest {
     char value[TEXT_MAX];   /* of the key before the crash: the owner, or the sharers' fence */
     dlock_lock holder;
     dlock_lock rival;
+    dlock_lock newcomer;    /* a rival that connects only after the crash */
 };
 
 struct scene {
@@ -45,6 +46,7 @@ struct scene {
     dlock_factory *threaded;
     dlock_factory *loop;
     dlock_factory *rivals;
+    dlock_factory *newcomers;
     bool is_loop_blocked;
     struct contest contests[CRASH_HOLDERS];
 };
@@ -87,13 +89,15 @@ static bool turn(struct scene *scene, int64_t end)
 {
     struct pollfd ready[] = {
         {.fd = dlock_fd(scene->rivals), .events = POLLIN},
+        {.fd = dlock_fd(scene->newcomers), .events = POLLIN},
         {.fd = scene->is_loop_blocked ? -1 : dlock_fd(scene->loop), .events = POLLIN}};
-    (void)poll(ready, 2, TURN_MS);
+    (void)poll(ready, 3, TURN_MS);
 
     if (!scene->is_loop_blocked) {
         dlock_process(scene->loop);
     }
     dlock_process(scene->rivals);
+    dlock_process(scene->newcomers);
     return now_us() < end && !*scene->is_cancelled;
 }
 
@@ -163,12 +167,23 @@ static bool start_rival(struct scene *scene, struct contest *contest, bool polls
     return progress.why.code == DLOCK_BUSY;
 }
 
+/* Single attempts, as those of a cron job. They are their factory's first calls. */
+static void start_newcomers(struct scene *scene)
+{
+    for (int i = 0; i < CRASH_HOLDERS; i++) {
+        struct contest *contest = &scene->contests[i];
+        (void)dlock_acquire_start(scene->newcomers, &contest->newcomer, contest->key, NULL,
+                                  ignore_result, NULL);
+    }
+}
+
 /* Each round has new factories, because dlock limits how often a factory renews all its locks. */
 static bool scene_open(struct scene *scene, int round)
 {
     scene->threaded = dlock_open(scene->server->url, NULL, NULL);
     scene->loop = dlock_open(scene->server->url, NULL, NULL);
     scene->rivals = dlock_open(scene->server->url, NULL, NULL);
+    scene->newcomers = dlock_open(scene->server->url, NULL, NULL);
 
     for (int i = 0; i < CRASH_HOLDERS; i++) {
         struct contest *contest = &scene->contests[i];
@@ -187,6 +202,7 @@ static bool scene_open(struct scene *scene, int round)
 
 static void scene_close(struct scene *scene)
 {
+    dlock_close(scene->newcomers);
     dlock_close(scene->rivals);
     dlock_close(scene->loop);
     dlock_close(scene->threaded);
@@ -222,6 +238,7 @@ static void note_once(int64_t *at, bool has_happened)
 static void observe(struct scene *scene, const struct contest *contest, struct crash_record *record)
 {
     note_once(&record->rival_at, dlock_is_acquired(&contest->rival));
+    note_once(&record->rival_at, dlock_is_acquired(&contest->newcomer));
     note_once(&record->lost_at, !dlock_is_acquired(&contest->holder));
 
     if (record->back_at == 0) {
@@ -259,6 +276,7 @@ bool crash_round(struct server *server, int round, const _Atomic bool *is_cancel
         records[i] = common;
     }
     if (common.started_at != 0) {
+        start_newcomers(&scene);
         watch(&scene, records);
     }
 

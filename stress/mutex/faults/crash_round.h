@@ -1,4 +1,4 @@
-/* One crash of a server without its data, beside renewing holders and their waiting rivals. */
+/* One crash of a server without its data, beside renewing holders and their old and new rivals. */
 #ifndef CRASH_ROUND_H
 #define CRASH_ROUND_H
 
@@ -17,7 +17,7 @@ struct crash_record {
     int64_t started_at;   /* the new server                                    */
     int64_t back_at;      /* the new server stored the holder's lock           */
     int64_t lost_at;      /* the holder's handle was no longer acquired        */
-    int64_t rival_at;     /* the rival had the lock                            */
+    int64_t rival_at;     /* a rival had the lock                              */
 };
 
 enum crash_outcome {

@@ -80,7 +80,8 @@ static bool has_trouble(const struct world *world, const struct hand *hand, int6
     if (world->quorum.need == 0) {
         return fleet_is_short(world, client->replicas) ||
                is_cut_off(client, hand->server, since, silence_counts) ||
-               (!needs_one_key && cluster_has_moved(world, hand->key, since));
+               (!needs_one_key && hand->key != ROUND_KEY &&
+                cluster_has_moved(world, hand->key, since));
     }
     for (int i = 0; i < world->server_count; i++) {
         usable += quorum_can_renew(hand, i) && !is_cut_off(client, i, since, silence_counts);

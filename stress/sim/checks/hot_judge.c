@@ -4,9 +4,11 @@
  *   queue; this judge numbers the arrivals itself, and so also notices a ticket that has vanished.
  *   quorum_order.c does that for a quorum.
  * - A call ends with its wait_ms, and does not wait a round trip more for a step-out or a grant.
+ *   Only a young server can make it longer: see grace.c.
  * - In a calm life, most grants reach a program.
  *
  * The first two apply to calls that no fault has touched. usher.c and judge.c check all calls. */
+#include "stress/sim/checks/grace.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/witness.h"
@@ -127,8 +129,9 @@ void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer
     }
 
     int64_t wait_us = hand->options.wait_ms * MS;
-    int64_t drift_us = hand->client->drift_ppm != 0 ? wait_us / 200 : 0;
-    int64_t late_us = world->now - hand->began_at - wait_us;
+    int64_t limit_us = most(wait_us, deferred_wait_us(hand));
+    int64_t drift_us = hand->client->drift_ppm != 0 ? limit_us / 200 : 0;
+    int64_t late_us = world->now - hand->began_at - limit_us;
     if (wait_us > 0 && late_us > drift_us + ROUNDED_US && all_is_well(hand)) {
         find(world, "client %d.%d waited %lld us beyond its wait_ms", hand->client->number,
              hand->number, (long long)late_us);

@@ -26,7 +26,7 @@
 #include "stress/sim/faults/passwords.h"
 #include "stress/sim/faults/slew.h"
 #include "stress/sim/checks/confirmation.h"
-#include "stress/sim/checks/put_backs.h"
+#include "stress/sim/checks/grace.h"
 #include "stress/sim/world/world.h"
 
 #include <string.h>
@@ -409,8 +409,8 @@ int64_t longest_trip_us(const struct world *world)
     return 2 * world->hot.distance_us + 4 * latency_us;
 }
 
-/* Under any fault, an acquire neither gives up before wait_ms nor ends after it. Releasing several
- * keys takes round trips on top, which only a fault makes long. */
+/* Under any fault, an acquire neither gives up before wait_ms nor ends after it, unless a server
+ * is young. Releasing several keys takes round trips on top, which only a fault makes long. */
 static void judge_duration(struct world *world, const struct hand *hand, bool answer)
 {
     const dlock_options *options = &hand->options;
@@ -423,11 +423,11 @@ static void judge_duration(struct world *world, const struct hand *hand, bool an
     bool goes_on = hand->asks == ASKS_SEVERAL && !all_is_well(hand);
     int64_t slack_us = SLACK_US + (hand->asks == ASKS_SEVERAL ? 4 * longest_trip_us(world) : 0);
     int64_t drift_us = waited_us / 100 + slew_us(world, waited_us);
+    bool is_overdue = waited_us - drift_us - slack_us > most(wait_us, deferred_wait_us(hand));
     if (!answer && !is_final && persists && waited_us + drift_us < wait_us) {
         find(world, "client %d.%d waited %lld ms only", hand->client->number, hand->number,
              (long long)(waited_us / MS));
-    } else if (wait_us > 0 && waited_us - drift_us - slack_us > wait_us && !goes_on &&
-               !was_absent(world, hand)) {
+    } else if (wait_us > 0 && is_overdue && !goes_on && !was_absent(world, hand)) {
         find(world, "client %d.%d waited %lld ms, with a wait_ms of %lld", hand->client->number,
              hand->number, (long long)(waited_us / MS), (long long)options->wait_ms);
     } else if (!is_final) {

@@ -1,11 +1,8 @@
-/* The rules for the time after a restart: holders put their locks back, and asks wait for that. */
+/* The rules for holders that put their locks back after a restart, or release them then. */
 #ifndef SIM_PUT_BACKS_H
 #define SIM_PUT_BACKS_H
 
 #include "stress/sim/checks/witness.h"
-
-/* Has the command's script replied RESTARTED? */
-bool is_deferred(const struct server *server);
 
 /* The hand's lock is valid. */
 void claim_note_belief(struct hand *hand);
@@ -16,10 +13,6 @@ void claims_note_deletion(struct world *world, struct server *server, int lock, 
 /* The server has forgotten what happened from that time on. */
 void claims_note_loss(struct world *world, const struct server *server, int64_t since);
 
-/* The master serves a command about a lock before its crash; or else the connection shows the
- * client that it is down or not ready. */
-void acquaintance_note(struct world *world, const struct socket *socket, bool is_served);
-
 /* Has an extend added its owner to the holders, on a server that has ever restarted? */
 bool is_put_back(const struct world *world, const struct server *server, const struct order *order,
                  const struct scene *scene);
@@ -28,12 +21,17 @@ bool is_put_back(const struct world *world, const struct server *server, const s
 void judge_put_back(struct world *world, struct server *server, const struct socket *socket,
                     const struct order *order, const struct scene *scene);
 
+/* Has a release reported a lock as held that the server lacked? */
+bool is_reclaim(const struct server *server, const struct order *order,
+                const struct holders *before);
+
+/* Judges and counts such a release. */
+void judge_reclaim(struct world *world, struct server *server, const struct socket *socket,
+                   const struct order *order, const struct scene *scene);
+
 /* A master has executed any command about a lock. */
 void judge_claims(struct world *world, struct server *server, const struct socket *socket,
                   const struct order *order, const struct scene *scene);
-
-/* An acquire has ended without the lock. */
-void judge_deferred_acquire(struct world *world, const struct hand *hand, int code);
 
 /* The hand has lost its lock. */
 void judge_lost_claim(struct world *world, const struct hand *hand);

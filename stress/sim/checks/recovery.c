@@ -5,13 +5,9 @@
  * not go on without the lock:
  *
  * - A single server has become a replica, and has kept the client's connection.
- * - A client that blocks reads an old warning of a failover, and that sentinel is gone.
- *
- * Any call with a short wait may fail for a server whose uptime is that of a recent restart. */
+ * - A client that blocks reads an old warning of a failover, and that sentinel is gone. */
 #include "stress/sim/checks/recovery.h"
 #include "stress/sim/checks/judge.h"
-#include "stress/sim/faults/restarts.h"
-#include "stress/sim/faults/slew.h"
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/world.h"
 
@@ -57,26 +53,8 @@ static bool is_judged(const struct hand *hand)
     return has_time && (hand->key == ROUND_KEY ? faults_are_over(hand) : all_is_well(hand));
 }
 
-/* An ask waits a second for the holders if the server's uptime is below its age: at most 6 s, plus
- * 250 ms for the way and a second of rounding. That can outlast the time that the world allows for
- * healing, above all if the server's clock was set back, which shortens the uptime. */
-static bool ends_in_grace(const struct hand *hand)
-{
-    enum { YOUNG_US = 7250000, GRACE_MS = 1000 };
-    const struct world *world = hand->client->world;
-    int64_t wait_ms = hand->options.wait_ms;
-    bool is_short = wait_ms > 0 && wait_ms < GRACE_MS + fair_wait_ms(world);
-    bool is_young = process_started_at(world, &world->servers[hand->server]) >
-                    hand->began_at - slewed_most(world, YOUNG_US);
-    return world->quorum.need == 0 && is_short && is_young;
-}
-
 static bool may_fail(const struct hand *hand, int code)
 {
-    if (code == DLOCK_UNREACHABLE && ends_in_grace(hand)) {
-        return true;
-    }
-
     bool has_timed_out = code == DLOCK_TIMEOUT && hand->options.wait_ms > 0;
     if (hand->key != ROUND_KEY) {
         return code == DLOCK_BUSY || code == DLOCK_CANCELLED || has_timed_out;

@@ -145,7 +145,7 @@ void judge_timeout_command(struct world *world, const struct order *order,
         return;
     }
 
-    /* The model is like Redis 6.2, whose scripts check the role without INFO. */
+    /* On Redis 6.2, scripts check the role without INFO, so the judge goes by the command. */
     bool checks_role = order->command == COMMAND_GIVE_BACK && !scene->in_line && !order->skips_info;
     world->hot.infos += checks_role;
     world->hot.end_scripts++;

@@ -18,6 +18,7 @@
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/checks/releases.h"
 #include "stress/sim/faults/cut_releases.h"
+#include "stress/sim/faults/restarts.h"
 #include "stress/sim/clients/default_leases.h"
 #include "stress/sim/checks/confirmation.h"
 #include "stress/sim/world/world.h"
@@ -86,7 +87,7 @@ static dlock_options draw_options(struct hand *hand)
     }
     if (!counts || one_in(world, 4)) {
         int64_t patience = between(world, 1, 6 * client->expiry_scale_ms);
-        options.wait_ms = one_in(world, 3) ? patience : DLOCK_FOREVER;
+        options.wait_ms = one_in(world, 3) || has_long_line(world) ? patience : DLOCK_FOREVER;
     }
     if (one_in(world, 8)) {
         options.retry_delay_ms = (int32_t)between(world, 20, 20 + client->expiry_scale_ms);
@@ -315,6 +316,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->unconfirmed_until = 0;
     hand->counted_until = 0;
     hand->claim = (struct claim){0};
+    hand->deferred_at = 0;
     hand->is_deferred = false;
     memset(hand->struck_on, 0, sizeof hand->struck_on);
     memset(hand->learned_at, 0, sizeof hand->learned_at);
@@ -649,17 +651,19 @@ static void client_leave(struct client *client, bool home)
 {
     struct world *world = client->world;
     client_close(client, home);
+    const bool is_awaited = client->returns_at > world->now;
+    const int64_t lease_us = client->expiry_scale_ms * MS;
     for (int i = 0; i < client->hand_count; i++) {
         struct hand *hand = &client->hands[i];
         hand->doing = IDLE;
-        hand->acts_at = world->now + pick(world, client->expiry_scale_ms * MS);
+        hand->acts_at = world->now + (is_awaited ? 0 : pick(world, lease_us));
     }
     client->leaves = false;
     client->home = home;
     while (home) {
         client_rest(client, NEVER);
     }
-    client_rest(client, world->now + pick(world, client->expiry_scale_ms * MS));
+    client_rest(client, is_awaited ? client->returns_at : world->now + pick(world, lease_us));
     client_open(client);
     refused_rounds_run(client);
 }
@@ -718,7 +722,8 @@ static int draw_hand_count(const struct client *client)
     }
 
     bool builds_backlogs = world->has_tls && client->number == 0 && one_in(world, 2);
-    return world->hot.stands || builds_backlogs ? HANDS : (int)between(world, 1, FEW_HANDS);
+    bool is_crowd = world->hot.stands || has_long_line(world);
+    return is_crowd || builds_backlogs ? HANDS : (int)between(world, 1, FEW_HANDS);
 }
 
 void client_begin(struct world *world, int number)

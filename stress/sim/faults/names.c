@@ -7,7 +7,6 @@
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/faults/restarts.h"
-#include "stress/sim/checks/put_backs.h"
 #include "stress/sim/world/world.h"
 
 #include <errno.h>
@@ -336,9 +335,6 @@ int names_connect(struct client *client, struct address address, bool counts, en
 
     struct socket *socket = &world->sockets[number];
     route_begin(client, socket, address, role);
-    if (is_ours && !socket->served) {
-        acquaintance_note(world, socket, false);
-    }
     if (is_ours && world->has_tls) {
         outages_apply(world, socket);   /* the login follows the handshake */
     } else if (is_ours) {

@@ -1,8 +1,9 @@
 /* See restarts.h. A crash closes all connections. The server is back before any failover, with no
- * data or with a snapshot, and may load for a while. Its replicas then copy what it has. */
+ * data or with a snapshot. It may stay hidden for a while: it loads, or a readiness probe refuses
+ * connections. Its replicas then copy what it has. */
 #include "stress/sim/faults/restarts.h"
 #include "stress/sim/checks/excuses.h"
-#include "stress/sim/checks/put_backs.h"
+#include "stress/sim/checks/grace.h"
 #include "stress/sim/faults/nemesis.h"
 #include "stress/sim/world/cluster.h"
 #include "stress/sim/world/fleet.h"
@@ -14,6 +15,7 @@ enum {
     DOWN_US = 1900000,      /* at most; less than any node timeout                     */
     LONG_DOWN_US = 4500000, /* without a cluster; less than down-after-milliseconds    */
     LOADS_US = 8000000,
+    FRESH_AGE_US = 65000000,    /* a fresh server's age at most; it is young for a minute  */
     REJOINS_US = 2000000,   /* a master of a cluster replies CLUSTERDOWN for this time */
     SYNCS_US = 6000000      /* repl-diskless-sync-delay, and the copy                  */
 };
@@ -26,6 +28,25 @@ int host_of(const struct world *world, const struct server *server)
         return world->cluster.masters[server->number];
     }
     return world->fleet.stands ? world->fleet.master : server->number;
+}
+
+/* These are drawn aside, so that a seed keeps its clients and faults. A quorum has its own ages. */
+void processes_begin(struct world *world)
+{
+    const uint64_t chance = world->chance;
+    world->chance = ~world->seed;
+    world->restarts.is_redis_7 = one_in(world, 2);
+
+    const bool is_fresh = world->quorum.need == 0 && one_in(world, world->restarts.stand ? 2 : 4);
+    const int64_t age_us = pick(world, one_in(world, 2) ? FRESH_AGE_US : SECOND);
+    for (int host = 0; host < NODES && is_fresh; host++) {
+        const struct server *server = &world->servers[host % world->server_count];
+        world->restarts.started_us[host] = server_clock(server, 0) - age_us;
+    }
+    world->chance = chance;
+
+    tell(world, "the servers are Redis %s, and %s", world->restarts.is_redis_7 ? "7" : "6.2",
+         is_fresh ? "fresh" : "old");
 }
 
 /* The calm ends an outage early. */
@@ -55,7 +76,10 @@ void reign_begin(struct world *world, struct server *server)
 void process_show(const struct world *world, struct server *server, const struct socket *socket)
 {
     const int host = socket->host >= 0 ? socket->host : server->number % SERVERS;
-    model_switches(server->model)->started_us = world->restarts.started_us[host];
+    struct model_switches *switches = model_switches(server->model);
+    switches->started_us = world->restarts.started_us[host];
+    switches->checks_rights = world->restarts.is_redis_7;
+    switches->lacks_load_count = !world->restarts.is_redis_7;
 }
 
 bool is_loading_for(const struct world *world, const struct server *server,
@@ -110,7 +134,7 @@ void restarts_end(struct world *world)
 
 int64_t restart_longest_us(int64_t lease_us)
 {
-    return lease_us + LONG_DOWN_US + LOADS_US + REJOINS_US + SYNCS_US;
+    return lease_us + LONG_DOWN_US + most(lease_us, LOADS_US + REJOINS_US + SYNCS_US);
 }
 
 void restart_strike(struct world *world, int fault)
@@ -130,6 +154,9 @@ void restart_strike(struct world *world, int fault)
         const int64_t lease_us = world->clients[0].expiry_scale_ms * MS;
         tell(world, "server %d saves a snapshot", server->number);
         restarts->snapshot = memory_of(world, server);
+        if (!restarts->is_redis_7) {
+            model_copy_scripts(restarts->snapshot, server->model);
+        }
         restarts->crashes_at += one_in(world, 6) ? 0 : pick(world, lease_us);
     }
 }
@@ -163,6 +190,14 @@ static int64_t draw_load_us(struct world *world)
     return one_in(world, 2) ? pick(world, one_in(world, 3) ? LOADS_US : SECOND) : 0;
 }
 
+/* Only a single server has a probe: sentinels and other nodes would fail over meanwhile. */
+static int64_t draw_probe_us(struct world *world)
+{
+    const bool has_probe = !world->fleet.stands && !world->cluster.stands && one_in(world, 2);
+    const int64_t lease_us = world->clients[0].expiry_scale_ms * MS;
+    return has_probe ? pick(world, lease_us * 9 / 10) : 0;
+}
+
 /* Each replica reconnects, waits for a full copy, and loads it. */
 static void replicas_resync(struct world *world, const struct server *server)
 {
@@ -181,13 +216,46 @@ static void replicas_resync(struct world *world, const struct server *server)
     }
 }
 
-/* Renewed locks stay held until they can be put back. A few programs start again meanwhile, and a
- * few other faults strike around the time of the put-backs. */
+static bool holds_a_lock(const struct client *client)
+{
+    bool holds = false;
+    for (int i = 0; i < client->hand_count; i++) {
+        holds = holds || client->hands[i].doing == HOLDING;
+    }
+    return holds;
+}
+
+/* New processes come just before the server is ready, ahead of the holders, or with the mark. */
+static void newcomers_plan(struct world *world, const struct server *server)
+{
+    for (int i = 0; i < world->client_count && world->restarts.stand; i++) {
+        struct client *client = &world->clients[i];
+        if (client->alive && one_in(world, holds_a_lock(client) ? 12 : 3)) {
+            const int64_t span_us = one_in(world, 2) ? 2 * SECOND : 50 * MS;
+            tell(world, "client %d is to start again", client->number);
+            client->leaves = true;
+            client->returns_at = server->ready_at - span_us / 8 + pick(world, span_us);
+            client->waits_until = least(client->waits_until, world->now);
+        }
+    }
+}
+
+/* The program releases its lock as soon as the server is ready, perhaps before the put-back. */
+static void release_plan(struct world *world, const struct server *server, struct hand *hand)
+{
+    const int64_t at = server->ready_at + pick(world, 20 * MS);
+    hand->stays_until = hand->leave_at = hand->acts_at = at;
+    hand->client->waits_until = least(hand->client->waits_until, at);
+}
+
+/* Renewed locks stay held until they can be put back, and a few other faults strike then. */
 static void aim_at(struct world *world, const struct server *server)
 {
     for (int i = 0; i < world->client_count * HANDS; i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
-        if (hand->doing != IDLE && !one_in(world, 4)) {
+        if (hand->doing == HOLDING && world->restarts.stand && one_in(world, 4)) {
+            release_plan(world, server, hand);
+        } else if (hand->doing != IDLE && !one_in(world, 4)) {
             hand->stays_until = most(hand->stays_until, server->ready_at + pick(world, 2 * SECOND));
         }
     }
@@ -198,33 +266,32 @@ static void aim_at(struct world *world, const struct server *server)
             world->strikes_at[i] = from + pick(world, one_in(world, 2) ? 20 * MS : SECOND);
         }
     }
-
-    struct client *client = &world->clients[pick(world, world->client_count)];
-    if (world->restarts.stand && client->alive && one_in(world, 3)) {
-        tell(world, "client %d is to start again", client->number);
-        client->leaves = true;
-    }
 }
 
 static void crash(struct world *world, struct server *server)
 {
     struct restarts *restarts = &world->restarts;
     server_reboot(world, server, draw_down_us(world));
-    server->loads_until = least(server->down_until + draw_load_us(world), world->calm_at);
+    const int64_t starts_at = server->down_until;
+    server->down_until += draw_probe_us(world);
+    server->loads_until = most(starts_at + draw_load_us(world), server->down_until);
+    server->loads_until = least(server->loads_until, world->calm_at);
     server->ready_at = server->loads_until + (world->cluster.stands ? REJOINS_US : 0);
     server->ready_at = least(server->ready_at, world->calm_at);
     tell(world, "fault: server %d crashes, starts at %lld ms with %s, and is ready at %lld ms",
-         server->number, (long long)(server->down_until / MS),
+         server->number, (long long)(starts_at / MS),
          restarts->snapshot != NULL ? "its snapshot" : "no data",
          (long long)(server->ready_at / MS));
 
     const bool loses_nothing = restarts->snapshot != NULL && restarts->saved_at == world->now;
     model_switches(server->model)->appendonly = loses_nothing;
     restarts->crashed_at = world->now;
+    deferrals_forget(world, server);
     hinder(world, ALL, server->number, server->ready_at);
     server_restore(world, server, restarts->snapshot, restarts->saved_at);
     replicas_resync(world, server);
     aim_at(world, server);
+    newcomers_plan(world, server);
 }
 
 void restarts_run(struct world *world)

@@ -1,5 +1,6 @@
-/* Tests of the rules for put-backs in put_backs.c, and for grants in judge.c and hot_judge.c.
- * trials.c explains how they work. */
+/* Tests of the rules for restarts in put_backs.c and grace.c, and for grants in judge.c and
+ * hot_judge.c. trials.c explains how they work. */
+#include "stress/sim/checks/grace.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/put_backs.h"
@@ -12,6 +13,7 @@
 #include "stress/sim/world/world.h"
 
 #define OWNER "dl1-0123456789abcdef0123456789abcdef"
+#define RIVAL "dl1-fedcba9876543210fedcba9876543210"
 
 static struct hand *hand_begin(struct world *world, enum doing doing)
 {
@@ -27,6 +29,13 @@ static struct hand *hand_begin(struct world *world, enum doing doing)
                           .options = {.expiry_ms = 3000}};
     lock_pretend(hand, OWNER);
     return hand;
+}
+
+static struct socket *socket_open(struct world *world)
+{
+    struct socket *socket = &world->sockets[net_connect(&world->clients[0], 0, false)];
+    socket->arrived_at = world->now;
+    return socket;
 }
 
 /* The server grants the lock to the hand now. */
@@ -71,9 +80,7 @@ static bool puts_back_over(struct world *world, const struct claim *claim, uint6
     lock_store(world, &scene.after);
     scene.after.all[0].seat = claim->seat;
 
-    struct socket *socket = &world->sockets[net_connect(&world->clients[0], 0, false)];
-    socket->arrived_at = world->now;
-    judge_put_back(world, world->servers, socket, &order, &scene);
+    judge_put_back(world, world->servers, socket_open(world), &order, &scene);
     return world->broken;
 }
 
@@ -107,6 +114,60 @@ static bool ignores_a_deletion(struct world *world, bool excuse)
     world->now += 2 * MS;
     server_recall(world, world->servers);
     return puts_back_over(world, claim, excuse ? 0 : claim->fence);
+}
+
+/* The hand's release removes another holder, which was granted the lock at about the restart. */
+static bool removes_a_holder(struct world *world, bool excuse)
+{
+    claim_begin(world, 5 * SECOND)->outdone_at = 0;
+    struct scene scene = {.place = world->servers[0].places, .before.count = 1};
+    scene.before.all[0] =
+        (struct holder){.owner = RIVAL, .granted_at = world->now + (excuse ? -MS : MS)};
+    scene.place->holders = scene.before;
+
+    world->now += 2 * MS;
+    const struct order order = {.command = COMMAND_GIVE_BACK, .owner = OWNER};
+    judge_reclaim(world, world->servers, socket_open(world), &order, &scene);
+    return world->broken;
+}
+
+static bool hides_a_rival(struct world *world, bool excuse)
+{
+    const struct claim *claim = claim_begin(world, 5 * SECOND);
+    claims_note_loss(world, world->servers, claim->outdone_at + (excuse ? -MS : MS));
+
+    const struct order order = {.command = COMMAND_GIVE_BACK, .owner = OWNER};
+    const struct scene scene = {.place = world->servers[0].places};
+    judge_reclaim(world, world->servers, socket_open(world), &order, &scene);
+    return world->broken;
+}
+
+/* ----------------------------------------------------------------------------- the grace period */
+
+/* The life's one crash is over, and the server has made another client wait, this long ago. */
+static bool is_granted_after(struct world *world, int64_t waited_us)
+{
+    world->one_fault = (struct one_fault){.stands = true, .fault = FAULT_EMPTY_RESTART};
+    world->restarts.crashed_at = world->restarts.deferred_at = world->now;
+    process_start(world, world->servers, 0, world->now);
+
+    world->now += waited_us;
+    struct scene scene = {0};
+    lock_store(world, &scene.after);
+    const struct order order = {.command = COMMAND_ASK, .owner = OWNER};
+    judge_grace(world, world->servers, socket_open(world), &order, &scene);
+    return world->broken;
+}
+
+static bool comes_first(struct world *world, bool excuse)
+{
+    return is_granted_after(world, excuse ? 1100 * MS : 1080 * MS);
+}
+
+static bool trusts_the_mark(struct world *world, bool excuse)
+{
+    world->restarts.is_redis_7 = excuse;
+    return is_granted_after(world, 2 * SECOND);
 }
 
 /* --------------------------------------------------------------------------------------- grants */
@@ -167,6 +228,10 @@ const struct trial grant_trials[] = {
     {ignores_an_early_fence, "the rival's fence that it replaces is smaller than its own"},
     {ignores_a_break, "no break has ended the lock that it puts back over such a fence"},
     {ignores_a_deletion, "a failover has erased the DEL of the lock that it puts back"},
+    {removes_a_holder, "the holder that its release removes is from before the restart"},
+    {hides_a_rival, "the server has lost the grant of the rival that its release hides"},
+    {comes_first, "it gets a lock a second after the first ask that has had to wait"},
+    {trusts_the_mark, "the server on which it relies on another client's wait is Redis 7"},
     {shares_an_old_fence, "the old fence that it shares is that of a put-back"},
     {gets_the_fence_of_a_put_back, "it gets the old fence of a put-back as a sharer"},
     {confirms_a_hand_off, "the refusal before the hand-off that it confirms found no inbox"},

@@ -1,6 +1,5 @@
 /* Tests of the rule in recovery.c. trials.c explains how they work. */
 #include "stress/sim/checks/recovery.h"
-#include "stress/sim/faults/restarts.h"
 #include "stress/sim/selftest/trials.h"
 #include "stress/sim/world/world.h"
 
@@ -46,24 +45,6 @@ static bool times_out(struct world *world, bool excuse)
     hand->key = excuse ? 0 : ROUND_KEY;
     hand->options.wait_ms = fair_wait_ms(world);
     return ends_with(hand, DLOCK_TIMEOUT);
-}
-
-static bool fails_after_a_restart(struct world *world, int uptime_ms, int wait_ms)
-{
-    struct hand *hand = call_begin(world);
-    hand->options.wait_ms = fair_wait_ms(world) + wait_ms;
-    process_start(world, world->servers, 0, world->now - uptime_ms * MS);
-    return ends_with(hand, DLOCK_UNREACHABLE);
-}
-
-static bool meets_a_young_server(struct world *world, bool excuse)
-{
-    return fails_after_a_restart(world, excuse ? 7000 : 8500, 0);
-}
-
-static bool waits_for_holders(struct world *world, bool excuse)
-{
-    return fails_after_a_restart(world, 7000, excuse ? 999 : 1000);
 }
 
 static struct hand *call_send(struct world *world, bool to_replica)
@@ -112,8 +93,6 @@ const struct trial recovery_trials[] = {
     {fails_open, "the call that goes on without the lock began before the faults had healed"},
     {fails_open_after_a_wait, "the wait that ends without a server is too short for a new factory"},
     {times_out, "other calls use the key for which it times out"},
-    {meets_a_young_server, "the server on which its short wait fails has just restarted"},
-    {waits_for_holders, "the wait that fails after a restart is too short for the holders"},
     {fails, "the call that fails after a rest went to a master that has become a replica"},
     {meets_a_replica, "the call that meets that replica fails, and does not go on"},
     {NULL, NULL},

@@ -612,6 +612,7 @@ static bool trials_try(struct world *world, enum kind kind, const struct trial *
         for (int excuse = 0; excuse < 2; excuse++) {
             life_begin(world, 1, kind);
             world->now = 10 * SECOND;
+            world->restarts = (struct restarts){.is_redis_7 = true, .crashes_at = NEVER};
             world->clients[0].replicas = 0;
             world->clients[0].skips_replicas = world->fleet.stands || world->cluster.stands;
             world->clients[0].no_epoch = false;

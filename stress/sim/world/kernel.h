@@ -96,6 +96,9 @@ struct order {
     char owner[OWNER_LENGTH + 1];                 /* who says so; "" = nobody                  */
     bool has_ticket;
     bool skips_info;                              /* a release after a step-out                */
+    bool seeks_mark;                              /* of a young server                         */
+    bool checks_age;                              /* it grants nothing on a young server       */
+    bool has_claim;                               /* a release of a lock that may be put back  */
     bool expires;                                 /* a release by an extend to 0 ms            */
     bool is_delayed_release;
     double score;                                 /* of an ask's ticket; 0 = a new place       */

@@ -184,6 +184,9 @@ static void draw_restarts_setup(struct world *world)
     if (setup != KIND_CLUSTER && one_in(world, 3)) {
         draw_permits(world);
     }
+    if (has_long_line(world)) {
+        world->lock_count = 1;
+    }
 }
 
 /* Returns the usual lease in ms. */
@@ -264,6 +267,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
         server_begin(world, i);
         world->servers[i].drift_ppm = slew_server_ppm(world, i, draw_drift_ppm(world));
     }
+    processes_begin(world);
     if (world->fleet.stands) {
         fleet_begin(world);
     } else if (world->cluster.stands) {

@@ -117,14 +117,29 @@ restart "$url" KILL
 check 'a restart: the holder puts its lock back' \
     eval 'until_true 60 replies "$url" "^$owner\$" get $key && has_kept restart'
 
-# The holder is stopped, so that it certainly comes second.
-open_on_server newcomer
-signal_holder newcomer STOP
-restart "$url" KILL
-enter newcomer rival "$url"
-check 'a restart: a new process can get the lock first' rival_follows newcomer
+# overtake SCENE: the holder is stopped, so that a new process certainly asks the new server first.
+overtake() {
+    open_on_server "$1"
+    signal_holder "$1" STOP
+    restart "$url" KILL
+    entered_ms=$(date +%s%3N)
+    enter "$1" rival "$url"
+}
+second_has_passed() { [ $(($(date +%s%3N) - entered_ms)) -ge 990 ]; }
+
+# On a slow machine, the holder can be over a second late here too.
+overtake newcomer
+until_true 60 replies "$url" cmdstat_eval: info commandstats
 signal_holder newcomer CONT
-check 'a restart: the holder then learns of its loss' has_lost newcomer
+until_true 60 replies "$url" dl1- get $key
+check 'a restart: a new process waits for the holder' \
+    eval 'second_has_passed || { has_kept newcomer && rival_follows newcomer; }'
+
+overtake late
+check 'a restart: after a second, a new process gets the lock of a late holder' \
+    eval 'rival_follows late && second_has_passed'
+signal_holder late CONT
+check 'a restart: the holder then learns of its loss' has_lost late
 
 open_on_server appendonly 'appendonly yes'
 owner=$(ask "$url" get $key)

@@ -18,6 +18,11 @@ export DLOCK_URL
 stored() { ask "$url" get "$key" && ask "$url" zscore "{$key}:fence" f; }
 is_held() { replies "$url" dl1- get "$key"; }
 
+began_ms=$(date +%s%3N)
+run 60 "$dlock" -w 0.5 free true
+check 'a young server: -w 0.5 gets a free lock' is "$status" 0
+check 'a young server: that takes a second' [ $(($(date +%s%3N) - began_ms)) -ge 990 ]
+
 for option in --exclusive --shared; do
     key=job$option
     client "$key" "$option"
@@ -28,6 +33,20 @@ for option in --exclusive --shared; do
     check "$option: the lock is put back" eval 'until_true 60 is_held && is "$(stored)" "$before"'
     check "$option: the job ends with its lock" leaves "$key"
 done
+
+# dlock is stopped until its job has ended, so its release meets the new server before any renewal.
+key=ending
+start "$dlock" --lease 600 "$key" sh -c 'echo $$ >"$work/job"
+    until [ -e "$work/end" ]; do sleep 0.1; done; exit 7'
+until_true 60 [ -s "$work/job" ]
+kill -s STOP "$running"
+restart "$url" KILL
+: >"$work/end"
+until_true 60 has_exited "$(cat "$work/job")"
+kill -s CONT "$running"
+ends
+check 'a job that ends just after a restart has its own status' is "$status" 7
+check 'its lock is free' not is_held
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

@@ -47,7 +47,12 @@ check_new_server() {
 
 key=plain
 export DLOCK_FENCE=7
+run 20 "$dlock" --no-scripts "$key" true
+check 'a young server: --no-scripts leaves a trace' is "$(redis keys '*')" "{$key}:fence"
+redis flushall >/dev/null
+DLOCK_URL="$DLOCK_URL?abstain_ms=0"
 check_plain_lock allowed
+DLOCK_URL=${DLOCK_URL%\?*}
 redis acl setuser default -@scripting >/dev/null
 run 20 "$dlock" "$key" echo it ran
 check 'without --no-scripts: refused, with advice' \

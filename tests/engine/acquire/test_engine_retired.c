@@ -215,7 +215,7 @@ TEST(an_ask_that_comes_in_before_the_grant_is_told_has_its_own_fence)
 /* Redis reads 16 KB of a connection that was reset, and the script's text takes most of that. */
 TEST(the_text_of_the_script_comes_after_many_undos)
 {
-    for (int count = 4; count <= 32; count += 28) {
+    for (int count = 2; count <= 32; count += 30) {
         struct crowd *crowd = crowd_begin(1, 0);
         struct world *world = crowd->world;
         works_again(crowd->factories[0], "k");

@@ -91,8 +91,8 @@ static void dialect_execute(struct model *model, struct model_client *client, in
                             struct model_reply *out)
 {
     static char script[sizeof DIALECT_HEAD DIALECT_BODY DIALECT_END + 2048 + DLOCKI_SCRIPT_MAX];
-    const char *words[16];
-    size_t sizes[16];
+    const char *words[REQUEST_WORDS];
+    size_t sizes[REQUEST_WORDS];
     const struct fake_socket *socket = (const struct fake_socket *)client->user;
     bool by_sum = lengths[0] == 7 && memcmp(argv[0], "EVALSHA", 7) == 0;
     model_switches(model)->read_only = socket != NULL && socket->number <= demoted;
@@ -100,7 +100,7 @@ static void dialect_execute(struct model *model, struct model_client *client, in
         model_execute(model, client, argc, argv, lengths, now_us, out);
         return;
     }
-    assert_in_range(argc, 3, 16);
+    assert_in_range(argc, 3, REQUEST_WORDS);
     memcpy(words, argv, (size_t)argc * sizeof *words);
     memcpy(sizes, lengths, (size_t)argc * sizeof *sizes);
     for (int i = 0; by_sum && i < SCRIPTS; i++) {

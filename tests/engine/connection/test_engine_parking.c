@@ -503,8 +503,10 @@ TEST(a_socket_that_had_worked_is_replaced_after_five_seconds)
     struct call *holder = renewing(LONG_LEASE);
     proxy_swallows(0);
     seen_next(EXTEND);
-    run(5000 + BOUND);
+    run(5000);
+    assert_int_equal(the_tls.handshakes, 0);
 
+    run(BOUND / 2);
     assert_true(dlock_remaining_ms(&holder->lock) > LONG_VALID - BOUND / 2);
     assert_int_equal(the_tls.handshakes, 2);
     scene_end();

@@ -325,6 +325,17 @@ TEST(a_dead_minority_is_not_flooded_with_connections)
     quorum_end();
 }
 
+TEST(one_server_ignores_a_time_to_abstain)
+{
+    quorum_begin("yy", 0);
+    dismiss_judge();
+    join("redis://s0?abstain_ms=5000", NULL);
+    struct call *call = ask_for(0, PATIENT);
+    assert_succeeds(DLOCKI_PUT_BACK_MS + SETTLE, call);
+    assert_true(dlock_extend(&call->lock, AGES));
+    quorum_end();
+}
+
 TEST(the_config_or_a_url_sets_the_time_to_abstain)
 {
     static const struct {
@@ -336,7 +347,7 @@ TEST(the_config_or_a_url_sets_the_time_to_abstain)
         {"redis://s0?abstain_ms=0 redis://s1", 0, 0},
         {"redis://s0 redis://s1?abstain_ms=12000", 0, 12000},
         {"redis://s0 redis://s1?abstain_ms=0", LEASE, LEASE},
-        {"redis://s0?abstain_ms=5000", 0, 0},
+        {"redis://s0?abstain_ms=0", 0, 0},
     };
     for (size_t i = 0; i < COUNT(scenes); i++) {
         int64_t expected = scenes[i].expected;

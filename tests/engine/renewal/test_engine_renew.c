@@ -247,7 +247,7 @@ TEST(a_server_that_says_later_is_asked_at_a_pace)
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
     struct world *world = crowd->world;
     int64_t ends = record_of(&call->lock)->_valid_until;
-    int64_t pace = 250 + 2 * LATENCY;
+    int64_t pace = 250;
     int64_t first = due_after(world_nth(world, DLOCKI_COMMAND_ASK, 0)->at - LATENCY, EXPIRY);
     world_answer(world, DLOCKI_COMMAND_EXTEND, "-LOADING x\r\n")->times = 0;
     crowd_run(crowd, 2 * EXPIRY);

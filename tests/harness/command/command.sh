@@ -7,6 +7,7 @@ export dlock work
 ticks=$work/ticks
 
 start_server
+mark_server
 unset REDIS_URL
 export DLOCK_URL="unix://$socket"
 

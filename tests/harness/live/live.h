@@ -17,10 +17,28 @@ static inline struct live *live_of(void **state)
     return (struct live *)*state;
 }
 
+/* A test's server is young, so its first lock would take a second and more commands. Only the tests
+ * with LIVE_YOUNG, and those whose config names abstain_ms, keep that wait. */
+static bool live_waits_for_young;
+
+/* For a child or a thread, which must not use cmocka. `error` may be NULL. */
+static inline dlock_factory *try_open(const char *url, const dlock_config *config,
+                                      dlock_error *error)
+{
+    dlock_config chosen = DLOCK_INIT;
+    if (config != NULL) {
+        chosen = *config;
+    }
+    if (chosen.abstain_ms == 0 && !live_waits_for_young) {
+        chosen.abstain_ms = DLOCK_NO_ABSTAIN;
+    }
+    return dlock_open(url, &chosen, error);
+}
+
 static inline dlock_factory *open_factory(const char *url, const dlock_config *config)
 {
     dlock_error error;
-    dlock_factory *factory = dlock_open(url, config, &error);
+    dlock_factory *factory = try_open(url, config, &error);
     if (factory == NULL) {
         fail_msg("dlock_open: %s", error.text);
     }
@@ -54,6 +72,7 @@ static inline int live_teardown(void **state)
     proxy_stop(&live->proxy);
     server_stop(&live->server);
     free(live);
+    live_waits_for_young = false;
     return 0;
 }
 
@@ -86,6 +105,16 @@ static inline int live_closing_teardown(void **state)
 }
 
 #define LIVE_CLOSED live_setup, live_closing_teardown
+
+static inline int live_young_setup(void **state)
+{
+    live_waits_for_young = true;
+    return live_setup(state);
+}
+
+/* For tests of restarts, which run the library's default. */
+#define LIVE_YOUNG live_young_setup, live_teardown
+#define LIVE_YOUNG_CLOSED live_young_setup, live_closing_teardown
 
 /* For tests that are not about timeouts: no machine is slow enough to reach these. */
 static inline const dlock_config *patient_config(void)

@@ -71,6 +71,13 @@ void model_forget_scripts(struct model *model)
     model->script_count = 0;
 }
 
+void model_copy_scripts(struct model *to, const struct model *from)
+{
+    for (size_t i = 0; i < from->script_count; i++) {
+        script_remember(to, from->scripts[i]);
+    }
+}
+
 void model_restart(struct model *model, int64_t now_us)
 {
     model_forget_scripts(model);

@@ -205,6 +205,8 @@ struct model_switches {
     bool no_peers;                  /* SENTINEL SENTINELS                                   */
     bool no_wait;                   /* WAIT                                                 */
     bool no_time;                   /* TIME                                                 */
+    bool checks_rights;             /* scripts have redis.acl_check_cmd, as from Redis 7 on */
+    bool lacks_load_count;          /* INFO has no rdb_last_load_keys_expired, as in 6.2    */
     bool lacks_wait;                /* WAIT is an unknown command                           */
     bool lacks_scripts;             /* EVAL and EVALSHA are unknown commands                */
     bool has_set_ifeq;              /* SET with IFEQ, as in Valkey 8.1 and Redis 8.4        */
@@ -254,6 +256,9 @@ void model_client_close(struct model *model, struct model_client *client);
 
 /* As by SCRIPT FLUSH. */
 void model_forget_scripts(struct model *model);
+
+/* Adds the scripts of one model to those of another. A snapshot of Redis 6.2 can have them. */
+void model_copy_scripts(struct model *to, const struct model *from);
 
 /* A new process loads the keys that the model has now, except those that have expired. It has no
  * scripts, and INFO counts from 0. The caller sets the switch `started_us`. */

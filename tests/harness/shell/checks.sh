@@ -213,6 +213,13 @@ shows_last_words() {
 socket=$work/own.sock
 redis() { redis-cli -s "$socket" "$@"; }
 answers() { [ "$(redis ping 2>/dev/null)" = PONG ]; }
+# mark_server [OPTION...]: leaves the mark of src/net/restart.h on that server, or on the one that
+# these options of redis-cli name. Otherwise its first lock takes a second.
+mark_server() {
+    [ $# -gt 0 ] || set -- -s "$socket"
+    sed 's/ *--.*//; /^$/d' src/scripts/shared/prelude.lua src/scripts/mark.lua |
+        redis-cli "$@" -x script load >/dev/null
+}
 start_server() {
     check "a server of the user's: answers" launch_server own --port 0 --save '' --appendonly no
     children=$server_pid

@@ -685,7 +685,7 @@ TEST(a_server_busy_with_a_script_is_unreachable_until_it_is_killed, LIVE)
     live_end(live);
 }
 
-TEST(a_server_that_loads_its_data_is_unreachable_until_it_has, LIVE_CLOSED)
+TEST(a_server_that_loads_its_data_is_unreachable_until_it_has, LIVE_YOUNG_CLOSED)
 {
     NEEDS_REDIS("7.0", "which can be set to reply while it loads a small file");
     static const char *const slowly[] = {"--key-load-delay", "400",
@@ -744,7 +744,7 @@ TEST(a_server_without_a_place_for_a_client_is_unreachable_until_it_has, LIVE)
 
 /* --------------------------------------------------------------- restarts and lost connections */
 
-TEST(a_restart_between_two_calls_is_not_noticed, LIVE)
+TEST(a_restart_between_two_calls_is_not_noticed, LIVE_YOUNG)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -761,7 +761,8 @@ TEST(a_restart_between_two_calls_is_not_noticed, LIVE)
     live_end(live);
 }
 
-/* Many clients see it at once; each is back with its next call, over one new connection. */
+/* Many clients see it at once; each is back with its next call, over one new connection. They do
+ * not wait for the young server: on Redis 6.2, each first lock would take a second. */
 TEST(many_clients_outlive_a_restart_at_once, LIVE)
 {
     enum { CLIENTS = 50 };
@@ -791,7 +792,7 @@ TEST(many_clients_outlive_a_restart_at_once, LIVE)
     live_end(live);
 }
 
-TEST(a_lock_survives_a_restart_that_keeps_the_data, LIVE)
+TEST(a_lock_survives_a_restart_that_keeps_the_data, LIVE_YOUNG)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -811,7 +812,7 @@ TEST(a_lock_survives_a_restart_that_keeps_the_data, LIVE)
     live_end(live);
 }
 
-TEST(a_lock_is_lost_by_a_restart_that_loses_the_data_and_the_fence_grows, LIVE)
+TEST(a_lock_is_lost_by_a_restart_that_loses_the_data_and_the_fence_grows, LIVE_YOUNG)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;
@@ -870,7 +871,7 @@ TEST(an_extend_and_a_release_survive_a_connection_killed_just_now, LIVE)
     live_end(live);
 }
 
-TEST(a_server_that_comes_late_is_waited_for, LIVE)
+TEST(a_server_that_comes_late_is_waited_for, LIVE_YOUNG)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;

@@ -61,7 +61,7 @@ static int person(void *argument)
 {
     struct witness *witness = (struct witness *)argument;
     dlock_options waits = {.wait_ms = DLOCK_FOREVER, .retry_delay_ms = 2, .retry_jitter_ms = 2};
-    dlock_factory *factory = dlock_open(witness->url, NULL, NULL);
+    dlock_factory *factory = try_open(witness->url, NULL, NULL);
     child_check(factory != NULL);
     for (int i = 0; i < ROUNDS; i++) {
         dlock_lock lock = DLOCK_INIT;
@@ -171,7 +171,7 @@ static int sleepy_holder(void *argument)
     struct witness *witness = (struct witness *)argument;
     dlock_options brief = {.expiry_ms = SHORT_MS};
     dlock_lock lock = DLOCK_INIT;
-    dlock_factory *factory = dlock_open(witness->url, NULL, NULL);
+    dlock_factory *factory = try_open(witness->url, NULL, NULL);
     child_check(factory != NULL);
     child_check(dlock_acquire(factory, &lock, "k", &brief));
     child_check(dlock_is_acquired(&lock));
@@ -219,7 +219,7 @@ static int killed_holder(void *argument)
     struct witness *witness = (struct witness *)argument;
     dlock_options brief = {.expiry_ms = 1000};
     dlock_lock lock = DLOCK_INIT;
-    dlock_factory *factory = dlock_open(witness->url, NULL, NULL);
+    dlock_factory *factory = try_open(witness->url, NULL, NULL);
     child_check(factory != NULL && dlock_acquire(factory, &lock, "k", &brief));
     atomic_store(&witness->ready, 1);
     pause_ms(30000);
@@ -250,7 +250,7 @@ static int hasty_process(void *argument)
     dlock_config config = {.command_timeout_ms = 30};
     dlock_options brief = {.expiry_ms = 600};
     dlock_lock lock = DLOCK_INIT;
-    dlock_factory *factory = dlock_open(witness->url, &config, NULL);
+    dlock_factory *factory = try_open(witness->url, &config, NULL);
     child_check(factory != NULL);
     child_check(!dlock_acquire(factory, &lock, "k", &brief));
     child_check(dlock_why(&lock)->code == DLOCK_UNREACHABLE);
@@ -329,7 +329,7 @@ static int heir_with_a_factory_of_its_own(void *argument)
 {
     struct witness *witness = (struct witness *)argument;
     dlock_lock lock = DLOCK_INIT;
-    dlock_factory *factory = dlock_open(witness->url, NULL, NULL);
+    dlock_factory *factory = try_open(witness->url, NULL, NULL);
     child_check(factory != NULL);
     child_check(!dlock_acquire(factory, &lock, "k", NULL));
     child_check(dlock_why(&lock)->code == DLOCK_BUSY);
@@ -459,7 +459,7 @@ static int child(struct family *family)
     dlock_close(family->factory);
     heir_holds_nothing(&family->held);
     child_check(!family->late || born(grandchild, family) == 0);
-    dlock_factory *own = dlock_open(family->url, NULL, NULL);
+    dlock_factory *own = try_open(family->url, NULL, NULL);
     child_check(own != NULL);
     dlock_forget(&family->held);
     /* After unshare(CLONE_NEWPID), a process can start no thread. */
@@ -660,7 +660,7 @@ static int careless_leaver(void *argument)
 {
     struct witness *witness = (struct witness *)argument;
     static dlock_lock lock;
-    dlock_factory *factory = dlock_open(witness->url, NULL, NULL);
+    dlock_factory *factory = try_open(witness->url, NULL, NULL);
     child_check(factory != NULL && dlock_acquire(factory, &lock, "k", &once));
     return 0;
 }
@@ -764,7 +764,7 @@ static void *canceller_body(void *argument)
  * test does not measure the translation. */
 static void warm_up(struct live *live)
 {
-    dlock_factory *factory = dlock_open(live->server.url, NULL, NULL);
+    dlock_factory *factory = try_open(live->server.url, NULL, NULL);
     dlock_lock lock = DLOCK_INIT;
     dlock_options waits = {.wait_ms = stretched(100)};
     server_do(&live->server, "SET warm theirs");

@@ -182,7 +182,7 @@ static int heir(void *argument)
     child_check(atomic_load(&told.count) == 0);
     child_check(atomic_load(&given->told->count) == 0);
     /* What it inherited it may forget, and use again with a factory of its own. */
-    dlock_factory *own = dlock_open(given->url, NULL, NULL);
+    dlock_factory *own = try_open(given->url, NULL, NULL);
     child_check(own != NULL);
     dlock_forget(given->held);
     memset(given->waiting, 0, sizeof *given->waiting);

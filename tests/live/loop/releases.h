@@ -49,7 +49,7 @@ TEST(a_release_without_callback_is_paid_by_close_at_the_latest, LIVE)
 }
 
 /* The debt outlives the connection. */
-TEST(a_release_without_callback_survives_a_broken_connection, LIVE)
+TEST(a_release_without_callback_survives_a_broken_connection, LIVE_YOUNG)
 {
     struct live *live = live_of(state);
     dlock_lock lock = DLOCK_INIT;

@@ -135,7 +135,7 @@ TEST(a_loop_runs_during_a_lookup_which_leaves_no_thread, LIVE_CLOSED)
     await_threads(during - 1);
 }
 
-TEST(the_renewer_reconnects_when_a_slow_lookup_ends, LIVE_CLOSED)
+TEST(the_renewer_reconnects_when_a_slow_lookup_ends, LIVE_YOUNG_CLOSED)
 {
     static const dlock_options renewed = {.auto_renew = true};
     struct live *live = begin(state, "db.test");

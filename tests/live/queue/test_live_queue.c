@@ -1256,7 +1256,7 @@ TEST(who_polls_a_free_key_serves_the_first_in_line, LIVE)
 /* ---------------------------------------------------- a server that is loading, full or forbids */
 
 /* SUBSCRIBE succeeds while scripts still get LOADING. */
-TEST(a_server_that_loads_its_data_ends_no_wait_and_costs_no_place, LIVE_CLOSED)
+TEST(a_server_that_loads_its_data_ends_no_wait_and_costs_no_place, LIVE_YOUNG_CLOSED)
 {
     NEEDS_REDIS("7.0", "which can be set to reply while it loads a small file");
     static const char *const slowly[] = {"--key-load-delay", "400",

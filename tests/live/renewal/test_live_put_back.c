@@ -1,5 +1,5 @@
-/* What a real server shows after a restart, and what the scripts make of it. They get a generous
- * age here, so that a slow machine does not make the server too old. */
+/* What a real server shows after a restart, and what the scripts and a factory make of it. The
+ * scripts get a generous age here, so that a slow machine does not make the server too old. */
 #include "tests/harness/library.h"
 
 #include "tests/harness/live/versions.h"
@@ -28,10 +28,10 @@ static int64_t extend(struct live *live, int age_ms)
     return held;
 }
 
-static redisReply *ask(struct live *live, int age_ms)
+static redisReply *ask(struct live *live, const char *youth)
 {
-    return server_command(&live->server, "EVAL %s " KEYS " " OWNER " 600000 %s 0 %s 700000 %s %d",
-                          SCRIPT_TEXT(ACQUIRE), "", "", "", age_ms);
+    return server_command(&live->server, "EVAL %s " KEYS " " OWNER " 600000 %s 0 %s 700000 %s %s",
+                          SCRIPT_TEXT(ACQUIRE), "", "", "", youth);
 }
 
 static void assert_reply_begins(redisReply *reply, int type, const char *error)
@@ -79,9 +79,9 @@ TEST(an_older_server_has_not_restarted, LIVE)
     struct live *live = live_of(state);
     pause_ms(2000);
     assert_int_equal(extend(live, 1), 0);
-    assert_reply_begins(ask(live, YOUNG_MS), REDIS_REPLY_ARRAY, NULL);
+    assert_reply_begins(ask(live, "check"), REDIS_REPLY_ARRAY, NULL);
     assert_int_equal(server_integer(&live->server, "DBSIZE"), 0);
-    assert_reply_begins(ask(live, 1), REDIS_REPLY_INTEGER, NULL);
+    assert_reply_begins(ask(live, "trace"), REDIS_REPLY_INTEGER, NULL);
     live_end(live);
 }
 
@@ -144,9 +144,10 @@ TEST(a_writable_replica_gets_no_lock, LIVE)
 /* Otherwise the second would pass while no holder can write. */
 TEST(an_ask_fails_while_the_server_rejects_writes, LIVE)
 {
+    NEEDS_REDIS("6.2.7", "whose scripts obey min-replicas-to-write");
     struct live *live = live_of(state);
     server_do(&live->server, "CONFIG SET min-replicas-to-write 1");
-    assert_reply_begins(ask(live, YOUNG_MS), REDIS_REPLY_ERROR, "NOREPLICAS");
+    assert_reply_begins(ask(live, "check"), REDIS_REPLY_ERROR, "NOREPLICAS");
     live_end(live);
 }
 
@@ -155,11 +156,105 @@ TEST(a_user_without_info_sees_no_restart, LIVE)
     struct live *live = live_of(state);
     server_do(&live->server, "ACL SETUSER default -info");
     assert_int_equal(extend(live, YOUNG_MS), 0);
-    assert_reply_begins(ask(live, YOUNG_MS), REDIS_REPLY_INTEGER, NULL);
+    assert_reply_begins(ask(live, "check"), REDIS_REPLY_INTEGER, NULL);
+    live_end(live);
+}
+
+/* ------------------------------------------------------------------------------ whole factories */
+
+/* No regular renewal falls into a test, and no machine is slow enough to lose this lease. */
+static const dlock_options renewed = {.expiry_ms = AMPLE_MS, .auto_renew = true};
+
+static void assert_put_back(struct live *live, dlock_lock *lock)
+{
+    assert_yes(dlock_extend(lock, AMPLE_MS), lock);
+    assert_held(&live->server, lock, "k");
+    assert_yes(dlock_release(lock), lock);
+    assert_gone(&live->server, "k");
+}
+
+TEST(the_key_of_an_earlier_holder_in_a_snapshot_is_replaced, LIVE_YOUNG_CLOSED)
+{
+    struct live *live = live_of(state);
+    FRESH(dlock_lock, lock);
+    live_reopen(live, live->server.url, patient_config());
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &renewed), &lock);
+    server_do(&live->server, "SAVE");
+    assert_yes(dlock_release(&lock), &lock);
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &renewed), &lock);
+
+    /* A fence from the second in which the new server starts could be a rival's. */
+    pause_ms(2000);
+    server_kill(&live->server);
+    server_revive(&live->server);
+    assert_int_equal(server_integer(&live->server, "EXISTS k"), 1);
+    assert_put_back(live, &lock);
+    live_end(live);
+}
+
+TEST(a_full_server_gets_the_lock_back, LIVE_YOUNG_CLOSED)
+{
+    static const char *const full[] = {"--maxmemory", "1", "--maxmemory-policy", "noeviction",
+                                       NULL};
+    struct live *live = live_of(state);
+    FRESH(dlock_lock, lock);
+    live_reopen(live, live->server.url, patient_config());
+    assert_yes(dlock_acquire(live->factory, &lock, "k", &renewed), &lock);
+
+    server_restart(&live->server, false, full);
+    assert_reply_begins(server_command(&live->server, "SET other 1"), REDIS_REPLY_ERROR, "OOM");
+    assert_put_back(live, &lock);
+    live_end(live);
+}
+
+/* Does a new factory leave the mark, as it does after a wait? A short time would prove that there
+ * was no wait, but a slow machine can make any time long. */
+static bool new_factory_waits(struct live *live, const char *query)
+{
+    char url[SERVER_URL_MAX + 16];
+    dlock_lock lock = DLOCK_INIT;
+    (void)snprintf(url, sizeof url, "%s%s", live->server.url, query);
+    live_reopen(live, url, patient_config());
+    server_do(&live->server, "SLOWLOG RESET");
+
+    const int64_t start = now_ms();
+    assert_yes(dlock_acquire(live->factory, &lock, "k", NULL), &lock);
+    const int64_t took_ms = now_ms() - start;
+    assert_yes(dlock_release(&lock), &lock);
+
+    bool has_marked = false;
+    redisReply *log = server_command(&live->server, "SLOWLOG GET 128");
+    for (size_t i = 0; i < log->elements; i++) {
+        redisReply *const *words = log->element[i]->element[3]->element;
+        has_marked |= strcmp(words[0]->str, "EVAL") == 0 && strcmp(words[2]->str, "1") == 0;
+    }
+    freeReplyObject(log);
+    assert_true(!has_marked || took_ms >= DLOCKI_PUT_BACK_MS - 10);
+    return has_marked;
+}
+
+TEST(only_the_first_new_factory_waits, LIVE_YOUNG)
+{
+    NEEDS_REDIS("7.0", "whose snapshots cannot contain the mark");
+    struct live *live = live_of(state);
+    server_do(&live->server, "CONFIG SET slowlog-log-slower-than 0");
+    assert_true(new_factory_waits(live, ""));
+    assert_false(new_factory_waits(live, ""));
+    server_do(&live->server, "SCRIPT FLUSH");
+    assert_true(new_factory_waits(live, ""));
+    live_end(live);
+}
+
+TEST(no_factory_waits_with_abstain_ms_0, LIVE_YOUNG)
+{
+    struct live *live = live_of(state);
+    server_do(&live->server, "CONFIG SET slowlog-log-slower-than 0");
+    assert_false(new_factory_waits(live, "?abstain_ms=0"));
+    assert_true(new_factory_waits(live, ""));
     live_end(live);
 }
 
 int main(void)
 {
-    return run_suite();
+    return run_side_by_side(4);
 }

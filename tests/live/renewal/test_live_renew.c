@@ -617,7 +617,7 @@ TEST(a_lock_outlives_its_connections, LIVE_CLOSED)
 }
 
 /* With its data: renewed there. Without: lost, soon, because only a fenced lock is put back. */
-TEST(a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost, LIVE_CLOSED)
+TEST(a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost, LIVE_YOUNG_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {
@@ -647,7 +647,7 @@ TEST(a_server_that_restarts_renews_what_it_kept_and_loses_what_it_lost, LIVE_CLO
 
 /* No regular renewal falls into this test. Without an inbox, only the command connection shows the
  * restart. */
-TEST(a_restart_is_noticed_long_before_the_next_renewal, LIVE_CLOSED)
+TEST(a_restart_is_noticed_long_before_the_next_renewal, LIVE_YOUNG_CLOSED)
 {
     struct live *live = live_of(state);
     for (EITHER(mode)) {

@@ -34,8 +34,8 @@ static bool stays_young(void)
 {
     while (true) {
         int64_t age_ms = 1000 * server_info(&both.server, "server", "uptime_in_seconds");
-        if (age_ms < DLOCKI_LOADING_MS - 10000 || age_ms > DLOCKI_LOADING_MS + 1000) {
-            return age_ms < DLOCKI_LOADING_MS;
+        if (age_ms < DLOCKI_YOUNG_MS - 10000 || age_ms > DLOCKI_YOUNG_MS + 1000) {
+            return age_ms < DLOCKI_YOUNG_MS;
         }
         pause_ms(100);
     }

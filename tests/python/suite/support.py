@@ -66,6 +66,13 @@ class Server:
         until(lambda: self.process.poll() is not None or self("ping") == "PONG")
         assert self.process.poll() is None, log.read_text()
 
+    def mark(self):
+        """Leaves the mark of src/net/restart.h. Otherwise the first lock takes a second."""
+        scripts = pathlib.Path(__file__).parents[3] / "src/scripts"
+        source = "".join((scripts / name).read_text()
+                         for name in ["shared/prelude.lua", "mark.lua"])
+        self("script", "load", re.sub(r"^--.*\n| +--.*", "", source, flags=re.MULTILINE))
+
     def stop(self):
         """The next start has the same data."""
         self("shutdown", "save")
@@ -100,11 +107,13 @@ class Server:
 
 
 @contextlib.contextmanager
-def running_server():
+def running_server(is_marked=True):
     with tempfile.TemporaryDirectory() as folder:
         server = Server(folder)
         try:
             server.start()
+            if is_marked:
+                server.mark()
             yield server
         finally:
             server.process.kill()

@@ -292,6 +292,8 @@ TEST(the_whole_script_stands_where_its_sha1_stood)
         } else if (strcmp(scripts[i].sum, DLOCKI_LUA_ONCE_SHA1) == 0) {
             static const dlocki_job job = {.id = "v1", .remember_ms = 1};
             command.job = &job;
+        } else if (strcmp(scripts[i].sum, DLOCKI_LUA_RELEASE_CLAIM_SHA1) == 0) {
+            command.age_ms = 1;
         }
         empty();
         assert_true(dlocki_put_command(&out, &command));

@@ -51,8 +51,12 @@ static void put_replication_section(struct call *call)
 
 static void put_persistence_section(struct call *call)
 {
-    put_format(call->out, "# Persistence\r\nrdb_last_load_keys_expired:%lld\r\naof_enabled:%d\r\n",
-               call->model->expired_at_load, call->model->switches.appendonly);
+    const struct model *model = call->model;
+    put_format(call->out, "# Persistence\r\n");
+    if (!model->switches.lacks_load_count) {
+        put_format(call->out, "rdb_last_load_keys_expired:%lld\r\n", model->expired_at_load);
+    }
+    put_format(call->out, "aof_enabled:%d\r\n", model->switches.appendonly);
 }
 
 /* A key counts only once it is looked up. A real server also finds it by itself, a little later. */

@@ -126,6 +126,24 @@ static bool scripted_command(lua_State *state, struct model_lua *lua, int argc,
     return lua->scratch.bytes[0] == '-';
 }
 
+/* redis.acl_check_cmd. No switch forbids a key, so it reads only the command's name. */
+static int redis_acl_check_cmd(lua_State *state)
+{
+    const struct model_lua *lua = lua_touserdata(state, lua_upvalueindex(1));
+    const char *argv[2] = {NULL, NULL};
+    size_t lengths[2] = {0, 0};
+    argv[0] = luaL_checklstring(state, 1, &lengths[0]);
+    argv[1] = luaL_optlstring(state, 2, "", &lengths[1]);
+
+    struct call call = *lua->running;
+    call.command = command_find(call.model, 2, argv, lengths);
+    if (call.command == NULL) {
+        return luaL_error(state, "Invalid command passed to redis.acl_check_cmd()");
+    }
+    lua_pushboolean(state, !is_forbidden(&call));
+    return 1;
+}
+
 struct words {
     const char *bytes[FEW_WORDS];
     size_t lengths[FEW_WORDS];

@@ -165,6 +165,27 @@ static bool push_script(struct call *call, int at, bool by_sha1, char *sha1)
     return true;
 }
 
+/* Models share a Lua, and only some of them have redis.acl_check_cmd. */
+static void rights_check_offer(struct model_lua *lua, bool is_offered)
+{
+    if (lua->checks_rights == is_offered) {
+        return;
+    }
+
+    lua_State *state = lua->state;
+    lua->checks_rights = is_offered;
+    lua_rawgeti(state, LUA_REGISTRYINDEX, lua->globals);
+    lua_getfield(state, -1, "redis");
+    if (is_offered) {
+        lua_pushlightuserdata(state, lua);
+        lua_pushcclosure(state, redis_acl_check_cmd, 1);
+    } else {
+        lua_pushnil(state);
+    }
+    lua_setfield(state, -2, "acl_check_cmd");
+    lua_pop(state, 2);
+}
+
 static void run_eval(struct call *call)
 {
     struct model_lua *lua = call->model->lua;
@@ -188,6 +209,7 @@ static void run_eval(struct call *call)
     if (push_script(call, 1, call->command->name[4] != 0, sha1)) {
         set_array(lua, "KEYS", call, 3, (int)keys);
         set_array(lua, "ARGV", call, 3 + (int)keys, call->argc - 3 - (int)keys);
+        rights_check_offer(lua, call->model->switches.checks_rights);
         call->script = sha1;
         lua->running = call;
         if (lua_pcall(state, 0, 1, top + 1) == 0) {

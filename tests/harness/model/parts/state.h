@@ -47,6 +47,7 @@ struct pool {
 enum scores { SCORES_TEXT, SCORES_EXPONENT, SCORES_INTEGER, SCORES_FLOAT, SCORES_COUNT };
 
 struct model_lua {
+    bool checks_rights;   /* the table `redis` has acl_check_cmd */
     struct pool pool;
     enum scores scores;
     lua_State *state;

@@ -56,6 +56,7 @@ struct seen {
     char letter;   /* of the ticket that an ask wants, or a release removes; 0 = none */
     int64_t score; /* that an ask presented; 0 = none                               */
     int64_t age_ms;
+    int youth;                /* enum dlocki_youth */
     int64_t place; /* that it was answered; 0 = none                                */
     int server;    /* the index of its address                                      */
     unsigned socket;
