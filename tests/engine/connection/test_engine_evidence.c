@@ -62,6 +62,23 @@ TEST(a_refusal_counts_for_all_calls_of_its_connection)
     }
 }
 
+/* After any other refusal, the server may have run the asks that got no reply. */
+TEST(asks_are_not_sent_again_to_a_server_that_has_stopped_reading)
+{
+    for (size_t i = 0; i < COUNT(refusals); i++) {
+        const bool has_stopped = strcmp(refusals[i].reply, SAYS_NO_LOGIN) == 0;
+        dlock_factory *factory = evidence_begin(LATENCY);
+        server_hangs_up_with(refusals[i].reply);
+        const struct call *calls = burst_start("k");
+        assert_fails(has_stopped ? SETTLE : 2 * PAUSE, &calls[BURST - 1], DLOCK_REFUSED);
+
+        dlock_stats stats;
+        dlock_stats_get(factory, &stats);
+        assert_int_equal(stats.connects, has_stopped ? 1 : 2);
+        evidence_end();
+    }
+}
+
 TEST(a_refusal_counts_in_the_pause_after_it)
 {
     dlock_factory *factory = evidence_begin(LATENCY);

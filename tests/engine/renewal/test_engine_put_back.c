@@ -662,22 +662,35 @@ TEST(only_an_earlier_fence_of_a_snapshot_is_replaced)
     }
 }
 
-TEST(a_break_after_the_restart_is_final)
+static void break_after_restart(bool is_full)
 {
     struct call *holder = late_holder(PLAIN);
+    world_switches(on(0))->out_of_memory = is_full;
     ghost_run(on(0), SCRIPT_TEXT(BREAK), "k", "", "");
     holder_continues();
     assert_stays_lost(on(0), holder);
     servers_end();
 }
 
-TEST(a_break_before_a_restart_that_keeps_the_data_is_final)
+TEST(a_break_after_the_restart_is_final)
+{
+    break_after_restart(false);
+}
+
+TEST(a_break_on_a_full_server_after_the_restart_is_final)
+{
+    break_after_restart(true);
+}
+
+static void break_before_restart(bool is_full)
 {
     struct call *holder = holder_on(&single, WITH(.auto_renew = true));
     run(LEASE);   /* during its first lease, a missing key is always taken for a DEL */
     the_crowd.stopped[HOLDER] = true;
     several_cut(0, ANY_SIDE);
+    world_switches(on(0))->out_of_memory = is_full;
     ghost_run(on(0), SCRIPT_TEXT(BREAK), "k", "", "");
+    world_switches(on(0))->out_of_memory = false;
 
     several_kill(0);
     several_start(0);
@@ -687,6 +700,16 @@ TEST(a_break_before_a_restart_that_keeps_the_data_is_final)
     holder_continues();
     assert_stays_lost(on(0), holder);
     servers_end();
+}
+
+TEST(a_break_before_a_restart_that_keeps_the_data_is_final)
+{
+    break_before_restart(false);
+}
+
+TEST(a_break_on_a_full_server_before_a_restart_is_final)
+{
+    break_before_restart(true);
 }
 
 TEST(a_flush_is_no_restart)
