@@ -61,6 +61,21 @@ TEST(a_new_process_with_a_short_wait_outlasts_the_second)
     }
 }
 
+/* The time is not derived from GRACE: TCP and proxies retry a connection after one second. */
+TEST(an_ask_waits_for_a_holder_whose_proxy_retries_after_a_second)
+{
+    struct call *holder = holder_on(&single, PLAIN);
+    the_crowd.stopped[HOLDER] = true;
+    crash(&single);
+    struct call *rival = ask_for(RIVAL, ONCE);
+    run(SECOND + 2 * SETTLE);
+
+    holder_continues();
+    assert_int_equal(holder->lost, 0);
+    assert_fails(GRACE, rival, DLOCK_BUSY);
+    servers_end();
+}
+
 TEST(a_short_wait_ends_although_the_server_keeps_restarting)
 {
     scene_on(&single);
@@ -183,6 +198,26 @@ TEST(calls_keep_their_order_on_a_marked_server)
     for (int i = 0; i < CALLS; holder = calls[i++]) {
         assert_hands_over(SETTLE, holder, calls[i]);
     }
+    servers_end();
+}
+
+/* The first call makes the factory look for the mark. The second is deferred while the mark's
+ * reply is due. An ask of a later call would be deferred earlier, or not at all, and win. */
+TEST(no_ask_overtakes_a_deferred_one_while_the_mark_is_sought)
+{
+    single_build();
+    redis_7_starts();
+    release(newcomer_takes(ONCE));
+    (void)crowd_acquire(&the_crowd, 0, "other", ONCE);
+    run(1);
+    struct call *first = ask_for(0, ONCE);
+    for (int ms = 0; ms < 2 * TRIP; ms++) {
+        run(1);
+        (void)ask_for(0, ONCE);
+    }
+
+    assert_succeeds(SETTLE, first);
+    run(SETTLE);
     servers_end();
 }
 
