@@ -109,10 +109,7 @@ TEST(a_writer_does_not_queue_until_all_readers_can_be_back)
 
     the_crowd.stopped[RIVAL] = false;
     run(PAUSE);
-    release(early);
-    holder_continues();
-    assert_int_equal(late->lost + writer->told, 0);
-    assert_hands_over(2 * GRACE, late, writer);
+    assert_writer_waits_for_late_reader(early, late, writer);
     servers_end();
 }
 
@@ -321,16 +318,20 @@ TEST(a_server_that_rejects_writes_begins_no_second)
     servers_end();
 }
 
+static void assert_loading_reply_causes_wait(void)
+{
+    several_answer(0, ASK, SAYS_LATER);
+    struct call *call = ask_for(0, PATIENT);
+    assert_false(within(GRACE, call));
+    assert_succeeds(2 * PAUSE, call);
+}
+
 TEST(a_process_that_finds_the_server_loading_waits)
 {
     single_build();
     strike("y");
     run(10 * SECOND);
-    several_answer(0, ASK, SAYS_LATER);
-
-    struct call *call = ask_for(0, PATIENT);
-    assert_false(within(GRACE, call));
-    assert_succeeds(2 * PAUSE, call);
+    assert_loading_reply_causes_wait();
     servers_end();
 }
 
@@ -367,10 +368,7 @@ TEST(a_server_that_is_not_ready_is_checked_again)
 {
     scene_on(&single);
     several_start(0);
-    several_answer(0, ASK, SAYS_LATER);
-    struct call *call = ask_for(0, PATIENT);
-    assert_false(within(GRACE, call));
-    assert_succeeds(2 * PAUSE, call);
+    assert_loading_reply_causes_wait();
     servers_end();
 }
 

@@ -62,4 +62,14 @@ static inline void release(struct call *call)
     assert_succeeds(SETTLE, call);
 }
 
+/* One reader releases before the other is back. That must not give the writer the lock. */
+static inline void assert_writer_waits_for_late_reader(struct call *early, struct call *late,
+                                                       struct call *writer)
+{
+    release(early);
+    holder_continues();
+    assert_int_equal(late->lost + writer->told, 0);
+    assert_hands_over(2 * GRACE, late, writer);
+}
+
 #endif /* RENEWAL_CRASHES_H */

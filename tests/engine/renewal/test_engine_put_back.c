@@ -473,10 +473,7 @@ TEST(a_release_in_the_grace_period_hands_no_lock_over)
     (void)seen_next(ASK);
     run(PAUSE);
 
-    release(early);
-    holder_continues();
-    assert_int_equal(late->lost + writer->told, 0);
-    assert_hands_over(2 * GRACE, late, writer);
+    assert_writer_waits_for_late_reader(early, late, writer);
     servers_end();
 }
 
