@@ -62,7 +62,26 @@ static inline int64_t dlocki_mark_due_at(const dlocki_node *node)
     return is_planned ? node->restart.grace_ends : DLOCKI_NEVER;
 }
 
-static DLOCKI_ATTRIBUTE((cold)) void dlocki_mark_leave(dlocki_node *node)
+/* A proxy may close a connection that idles through the period, which would then begin again. So a
+ * PING comes first. */
+static inline int64_t dlocki_mark_work_at(const dlocki_node *node)
 {
-    node->restart.owes_mark = !dlocki_mark_send(node, true);
+    const dlocki_link *link = &node->link;
+    const int64_t due_at = dlocki_mark_due_at(node);
+    if (due_at == DLOCKI_NEVER) {
+        return due_at;
+    }
+
+    const bool is_idle = link->connection.flight_count == 0 && dlocki_link_may_send(link);
+    const int64_t pings_at = dlocki_plus(link->used_at, DLOCKI_PUT_BACK_MS * 2 / 3);
+    return is_idle ? dlocki_least(due_at, pings_at) : due_at;
+}
+
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_mark_work(dlocki_node *node)
+{
+    if (node->factory->now >= node->restart.grace_ends) {
+        node->restart.owes_mark = !dlocki_mark_send(node, true);
+    } else {
+        dlocki_put_ping(&node->link);
+    }
 }

@@ -228,6 +228,59 @@ TEST(a_short_wait_stays_short_on_a_marked_server)
     servers_end();
 }
 
+/* The ask, the search for the mark, and the next ask each take longer than wait_ms allows. */
+TEST(a_new_process_outlasts_the_search_for_the_mark_of_a_distant_server)
+{
+    single_build();
+    redis_7_starts();
+    release(newcomer_takes(ONCE));
+    server_at(0)->latency_ms = 100;
+    struct call *call = newcomer_asks(WITH(.wait_ms = 450));
+    assert_succeeds(GRACE, call);
+    servers_end();
+}
+
+TEST(fail_open_applies_if_the_server_freezes_during_the_second)
+{
+    for (int wait_ms = 100; wait_ms < 3 * SECOND; wait_ms += 600) {
+        single_build();
+        redis_7_starts();
+        struct call *call = ask_for(0, WITH(.wait_ms = wait_ms, .fail_open = true));
+        run(GRACE - SETTLE);
+        several_stop(0);
+        assert_succeeds(3 * SECOND, call);
+        assert_true(dlock_is_degraded(&call->lock));
+        several_continue(0);
+        servers_end();
+    }
+}
+
+TEST(a_proxy_that_hangs_up_on_the_name_does_not_spoil_the_mark)
+{
+    single_build();
+    redis_7_starts();
+    release(newcomer_takes(ONCE));
+    several_fault(0, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SETNAME)->times = 0;
+    join(NULL, &(dlock_config){.client_name = "billing"});
+    struct call *call = ask_for(the_crowd.factory_count - 1, ONCE);
+    assert_succeeds(GRACE / 2, call);
+    servers_end();
+}
+
+/* A proxy or a server may close a connection that has been idle for a second. */
+TEST(the_connection_does_not_idle_through_the_second)
+{
+    single_build();
+    redis_7_starts();
+    struct call *call = ask_for(0, ONCE);
+    run(SETTLE);
+    const int commands = several_seen(0, ANY_COMMAND);
+    run(GRACE * 2 / 3);
+    assert_int_equal(several_seen(0, ANY_COMMAND), commands + 1);
+    assert_succeeds(GRACE / 2, call);
+    servers_end();
+}
+
 TEST(no_mark_is_left_before_the_second_is_over)
 {
     single_build();
