@@ -120,12 +120,14 @@ static void judge_early_grants(struct world *world, const struct socket *socket,
     }
 }
 
-/* The hand's ask has had to wait, or its last one has. All calls of a factory share one wait. */
+/* The hand's ask has had to wait, or its last one has. All calls of a factory share one wait.
+ * Between its calls, a blocking client reads no reply, and so cannot begin that wait. */
 static void judge_wait(struct world *world, const struct server *server, const struct hand *hand)
 {
-    const int64_t began_at = hand->client->deferred_at[server->number];
+    const int64_t deferred_at = hand->client->deferred_at[server->number];
+    const int64_t began_at = hand->client->blocks ? most(deferred_at, hand->began_at) : deferred_at;
     const int64_t most_us = PERIOD_US + WAIT_US + SLACK_US + 4 * longest_trip_us(world);
-    if (began_at != 0 && world->now > began_at + most_us) {
+    if (deferred_at != 0 && world->now > began_at + most_us) {
         find(world, "client %d.%d waits for %lld ms on a young server", hand->client->number,
              hand->number, (long long)((world->now - began_at) / MS));
     }
