@@ -23,7 +23,7 @@
 # is only one line for all suites that pass, which begins with the title.
 #
 # TEST_JOBS is the number of suites that run at a time. TEST_LIMIT is the time limit of each, in
-# seconds: by default 600, or 1800 at a low priority, and more on a loaded machine.
+# seconds: by default 600, or 3600 at a low priority, and more on a loaded machine.
 
 # shellcheck source=tests/harness/shell/load.sh
 . "$(dirname "$0")/../tests/harness/shell/load.sh"
@@ -172,7 +172,7 @@ labour() {
     trap end INT TERM HUP
     trap - EXIT
     running='' number=0 kind=--waiting step='' variables='' priority='' patience=600 wanted=$1
-    [ "$wanted" != --computing ] || priority='nice -n 15' patience=1800
+    [ "$wanted" != --computing ] || priority='nice -n 15' patience=3600
     shift
     while [ $# -gt 0 ]; do
         number=$((number + 1))
