@@ -72,7 +72,7 @@ inline bool count_timeouts(const server &on, double *exclusive, double *reader, 
     dlock_options for_long = dlock_options();
     for_long.expiry_ms = FOR_LONG_MS;
     crowd ahead(on.url().c_str(), LONG_QUEUE + 1);
-    crowd ours(on.url().c_str(), 0);
+    crowd ours((on.url() + "?replicas=0").c_str(), 0);   /* a count would run INFO too */
     std::unique_ptr<redisContext, void (*)(redisContext *)> context(
         connect_url(on.url().c_str(), &failure), redisFree);
     if (!failure.empty() || !ahead.start(key, for_long, LONG_QUEUE)) {

@@ -10,7 +10,6 @@
 #include "fuzz/shared/edges.h"
 #include "fuzz/shared/quarantine.h"
 #include "fuzz/small/answers.h"
-#include "fuzz/small/census.h"
 #include "fuzz/small/clients.h"
 #include "fuzz/small/cluster.h"
 #include "fuzz/small/copy.h"
@@ -20,7 +19,8 @@
 #include "fuzz/small/info.h"
 #include "fuzz/small/late.h"
 #include "fuzz/small/message.h"
-#include "fuzz/small/roll.h"
+#include "fuzz/small/replica_rule.h"
+#include "fuzz/small/replication_info.h"
 #include "fuzz/small/scan.h"
 #include "fuzz/small/scout.h"
 #include "fuzz/small/search.h"
@@ -42,7 +42,7 @@ static const struct parser {
     {'h', '\n', clients_try, NULL},   /* holders  */
     {'k', '\n', search_try, NULL},    /* keys     */
     {'i', 0, info_try, NULL},         /* info     */
-    {'p', 0, census_try, NULL},       /* presence */
+    {'p', 0, replication_try, NULL},       /* presence */
     {'e', 0, NULL, error_case},       /* error    */
     {'v', 0, NULL, verdict_case},     /* verdict  */
     {'y', 0, NULL, types_case},       /* types    */
@@ -52,7 +52,7 @@ static const struct parser {
     {'a', 0, NULL, answers_case},     /* answers  */
     {'b', 0, NULL, votes_case},       /* ballot   */
     {'q', 0, NULL, electors_case},    /* quorum   */
-    {'d', 0, NULL, roll_case},        /* decision */
+    {'d', 0, NULL, rule_case},        /* decision */
     {'n', 0, NULL, scout_case},       /* new      */
     {'l', 0, NULL, late_case},        /* late     */
     {'f', 0, NULL, failover_case},    /* failover */

@@ -1,5 +1,5 @@
-/* Under Sentinel and in a cluster, a lock waits for the master's replicas, or for the electors if a
- * replica is missing. The library silently skips a step that a server does not allow, so doctor
+/* A lock waits for the master's replicas. If one is missing, it waits for the electors, of which a
+ * plain URL has none. The library silently skips a step that a server does not allow, so doctor
  * tries each step itself. */
 #include "cli/base/words.h"
 #include "cli/doctor/doctor.h"
@@ -20,14 +20,15 @@ struct waited {
     int64_t took_us;
 };
 
-static struct waited try_wait(const struct report *report, int wanted)
+/* Kvrocks rejects WAIT 0, so `wanted` must be 1 or more. */
+static struct waited try_wait(const struct report *report, int wanted, int64_t limit_ms)
 {
     dlock_factory *factory = report->server.factory;
     char command[32];
     char limit[32];
     char reply[32] = "";
     snprintf(command, sizeof command, "WAIT %d", wanted);
-    snprintf(limit, sizeof limit, "%lld", (long long)report->replicas_timeout_ms);
+    snprintf(limit, sizeof limit, "%lld", (long long)limit_ms);
 
     dlock_error error;
     int64_t began = now_us();
@@ -40,46 +41,46 @@ static struct waited try_wait(const struct report *report, int wanted)
     return (struct waited){cause, has_number ? (int)strtol(reply, NULL, 10) : -1, took_us};
 }
 
-/* Reads INFO. Do locks wait for replicas here? */
-static bool has_replicas_to_wait_for(struct report *report)
+/* Reads INFO. Returns the number of a master's replicas, or REPLICAS_UNKNOWN. */
+static int read_replicas(struct server *server)
 {
-    struct server *server = &report->server;
-    bool has_info = report->setup.finds_replicas && server_read_info(server);
+    bool has_info = server_read_info(server);
     (void)words_take(server->factory);
-    return has_info && strcmp(server_info(server, "role").text, "slave") != 0 &&
-           server_number(server, "connected_slaves") > 0;
-}
+    if (!has_info || server_info(server, "connected_slaves").text[0] == '\0') {
+        return REPLICAS_UNKNOWN;
+    }
 
-static bool has_field(const struct value *line, const char *name)
-{
-    return list_field(line->text, name).text[0] != '\0';
+    bool is_replica = strcmp(server_info(server, "role").text, "slave") == 0;
+    return is_replica ? 0 : (int)earlier(server_number(server, "connected_slaves"), INT16_MAX);
 }
 
 /* --- what keeps locks from being confirmed */
 
-/* A backup that has got its copy has no line. The library only counts it as missing. */
-static bool has_readable_lines(const struct server *server)
+/* A proxy may pass the script although it refuses INFO, and a server may do the opposite. */
+static int count_by_script(const struct report *report)
 {
-    struct value line;
-    for (int i = 0; server_replica_line(server, i, &line); i++) {
-        if (!has_field(&line, "state") || !has_field(&line, "offset") || !has_field(&line, "lag")) {
-            return false;
-        }
-    }
-    return true;
+    char key[DLOCK_KEY_MAX + 1];
+    make_test_key(report, key);
+    int count = dlocki_tool_count_replicas(report->server.factory, key);
+    (void)words_take(report->server.factory);
+    return count;
 }
 
-static const char *obstacle_to_waiting(const struct report *report)
+static const char *obstacle_to_waiting(const struct report *report, int shown)
 {
-    if (!has_readable_lines(&report->server)) {
-        return "INFO does not show the state of each replica, so no lock waits for them";
+    if (shown > 0 || report->counted_replicas > 0) {
+        struct waited wait = try_wait(report, 1, 1);
+        if (wait.cause == DLOCK_CAUSE_DENIED) {
+            return "this user may not wait for them: allow +wait";
+        }
+        if (wait.replicas < 0) {
+            return "WAIT fails on this server or its proxy, so no lock waits for them";
+        }
     }
 
-    struct waited wait = try_wait(report, 0);
-    if (wait.cause == DLOCK_CAUSE_DENIED) {
-        return "this user may not wait for them: allow +wait";
-    }
-    return wait.replicas < 0 ? "WAIT fails on this server, so no lock waits for them" : NULL;
+    bool is_uncounted = report->counted_replicas == REPLICAS_UNKNOWN;
+    return is_uncounted ? "no script can count them, so no lock waits for them: allow +eval +info"
+                        : NULL;
 }
 
 /* A service that only imitates a cluster has no times. */
@@ -116,23 +117,33 @@ static const char *obstacle_to_asking_masters(struct server *server)
 void find_obstacles(struct report *report)
 {
     report->obstacles = (struct obstacles){NULL, NULL};
-    if (!has_replicas_to_wait_for(report)) {
+    if (!report->setup.finds_replicas) {
         return;
     }
 
-    report->obstacles.to_waiting = obstacle_to_waiting(report);
-    if (report->in_cluster) {
-        report->obstacles.to_asking = obstacle_to_asking_masters(&report->server);
+    /* In a cluster, the script would run on the master of its key. */
+    int shown = read_replicas(&report->server);
+    bool uses_script = !has_electors(report) && !report->in_cluster && shown != 0;
+    report->counted_replicas = uses_script ? count_by_script(report) : shown;
+    report->obstacles.to_waiting = obstacle_to_waiting(report, shown);
+
+    if (report->in_cluster && shown > 0) {
+        report->obstacles.to_asking =
+            has_electors(report)
+                ? obstacle_to_asking_masters(&report->server)
+                : "this URL does not ask the other masters: write redis+cluster://";
     }
 }
 
 /* --- what the wait costs */
 
-/* The library does not wait for a replica that is loading or silent. */
+/* The library does not wait for a replica that is loading or silent. Kvrocks shows no state, and
+ * its lag is no time. */
 static bool is_wanted(const struct value *line)
 {
-    return strcmp(list_field(line->text, "state").text, "online") == 0 &&
-           strtoll(list_field(line->text, "lag").text, NULL, 10) <= HEALTHY_LAG_S;
+    const struct value state = list_field(line->text, "state");
+    long long lag = strtoll(list_field(line->text, "lag").text, NULL, 10);
+    return state.text[0] == '\0' || (strcmp(state.text, "online") == 0 && lag <= HEALTHY_LAG_S);
 }
 
 static int count_wanted(const struct server *server)
@@ -152,7 +163,17 @@ static struct waited wait_after_write(const struct report *report, const char *k
     dlock_options options = test_options(report);
     dlock_lock lock = DLOCK_INIT;
     bool has_written = dlock_acquire(factory, &lock, key, &options) && dlock_release(&lock);
-    return has_written ? try_wait(report, wanted) : (struct waited){.replicas = -1};
+    return has_written ? try_wait(report, wanted, report->replicas_timeout_ms)
+                       : (struct waited){.replicas = -1};
+}
+
+/* An error is a reply too. */
+static int64_t round_trip_us(dlock_factory *factory)
+{
+    int64_t began = now_us();
+    (void)dlock_server_command(factory, "TIME", NULL, NULL, 0, NULL);
+    (void)words_take(factory);
+    return now_us() - began;
 }
 
 struct cost {
@@ -167,13 +188,12 @@ static struct cost measure_cost(const struct report *report, const char *key, in
     int64_t alone_us = INT64_MAX;
     int64_t waited_us = INT64_MAX;
     for (int i = 0; i < COST_TRIES && cost.us > NEAR_MS * INT64_C(1000); i++) {
-        struct waited alone = try_wait(report, 0);
+        alone_us = earlier(alone_us, round_trip_us(report->server.factory));
         struct waited waited = wait_after_write(report, key, wanted);
-        if (alone.replicas < 0 || waited.replicas < 0) {
+        if (waited.replicas < 0) {
             return (struct cost){.is_known = false};
         }
 
-        alone_us = earlier(alone_us, alone.took_us);
         waited_us = earlier(waited_us, waited.took_us);
         cost.is_known = true;
         cost.times_out = cost.times_out && waited.replicas < wanted;
@@ -188,8 +208,8 @@ static struct value name_slowest(struct report *report, const char *key, int wan
 {
     const struct value unknown = {"a replica"};
     struct server *server = &report->server;
-    if (wait_after_write(report, key, wanted - 1).replicas < 0 || !server_read_info(server) ||
-        count_wanted(server) != wanted) {
+    bool has_failed = wanted > 1 && wait_after_write(report, key, wanted - 1).replicas < 0;
+    if (has_failed || !server_read_info(server) || count_wanted(server) != wanted) {
         return unknown;
     }
 
@@ -215,7 +235,7 @@ static void warn_of_cost(struct report *report, struct cost cost, struct value s
         say(report, LEVEL_ADVICE, "replica cost",
             "%s does not confirm a lock within %lld ms (replicas_timeout_ms), so it counts as "
             "missing, and if it can take over, a failover can lose locks: check its load and its "
-            "distance",
+            "distance; with ?replicas=0 no lock waits for any replica",
             slowest.text, (long long)report->replicas_timeout_ms);
         return;
     }
@@ -223,7 +243,7 @@ static void warn_of_cost(struct report *report, struct cost cost, struct value s
     say(report, cost.us > SLOW_MS * INT64_C(1000) ? LEVEL_WARNING : LEVEL_ADVICE, "replica cost",
         "each acquire and renewal waits %.0f ms for %s, so a key can be acquired at most %.0f "
         "times a second: move that replica closer, or if it is only a backup, let it follow "
-        "another replica",
+        "another replica; with ?replicas=0 no lock waits, but a failover can lose the newest locks",
         (double)cost.us / 1000, slowest.text, 1e6 / (double)cost.us);
 }
 
@@ -231,8 +251,9 @@ void check_replica_cost(struct report *report, const char *key)
 {
     /* Through a cluster's URL, INFO and WAIT may go to another node than the lock. */
     bool may_go_astray = report->in_cluster && report->config.host == NULL;
-    int wanted =
-        !may_go_astray && has_replicas_to_wait_for(report) ? count_wanted(&report->server) : 0;
+    bool may_wait = report->in_cluster ? report->setup.finds_replicas : waits_by_default(report);
+    bool has_replicas = may_wait && !may_go_astray && read_replicas(&report->server) > 0;
+    int wanted = has_replicas ? count_wanted(&report->server) : 0;
     if (wanted == 0) {
         return;
     }

@@ -150,8 +150,10 @@ static struct lack lack_of(uint64_t denied, unsigned wanted)
 
 static void check_untried_rights(struct report *report)
 {
-    /* find_obstacles() tries the rights that the replicas' confirmation needs, but only later. */
-    bool knows_all = report->rights.is_known && !report->setup.finds_replicas;
+    /* find_obstacles() tries the rights that the replicas' confirmation needs. Those for the
+     * electors are tried only later. */
+    bool needs_more = has_electors(report) || report->in_cluster || !waits_by_default(report);
+    bool knows_all = report->rights.is_known && !(report->setup.finds_replicas && needs_more);
 
     struct lack lack = lack_of(report->rights.denied, WORKS_ALL & ~(unsigned)WORKS_SHARING);
     if (lack.features != 0) {
@@ -248,7 +250,8 @@ static bool lacks_confirming_rights(struct report *report)
 {
     dlock_factory *factory = report->server.factory;
     bool denies_wait = dlocki_tool_is_denied(factory, "WAIT 0", "0");
-    bool denies_nodes = report->in_cluster && dlocki_tool_is_denied(factory, "CLUSTER NODES", NULL);
+    bool denies_nodes =
+        report->setup.is_cluster && dlocki_tool_is_denied(factory, "CLUSTER NODES", NULL);
     if (denies_wait || denies_nodes) {
         say(report, LEVEL_WARNING, "rights",
             "once it is the master, a failover or a network partition can give a lock two holders: "

@@ -32,7 +32,7 @@ static bool ask_for_candidates(struct report *report, int index)
     return report->candidate_count > 0;
 }
 
-/* The library counts a sentinel that hides its pings as the word of all. */
+/* The library counts a sentinel that hides its pings as if all had vouched. */
 static void note_blind_sentinel(struct report *report, const dlocki_tool_sentinel *sentinel)
 {
     if (sentinel->denies_master) {
@@ -48,7 +48,6 @@ void ask_sentinels(struct report *report)
 {
     dlock_factory *factory = report->server.factory;
     dlocki_tool_sentinel sentinel;
-    report->has_sentinels = dlocki_tool_sentinel_at(factory, 0, &sentinel);
 
     await_sentinels(factory);
     report->known_replicas = dlocki_tool_known_replicas(factory);
@@ -64,7 +63,7 @@ void ask_sentinels(struct report *report)
 
 /* --- one sentinel */
 
-/* Do locks depend on the sentinels' word while a replica is missing? */
+/* Do locks depend on the sentinels' vouching while a replica is missing? */
 static bool needs_electors(const struct report *report)
 {
     bool has_replicas =

@@ -13,6 +13,7 @@ struct holder {
     dlock_factory *factory;
     dlock_lock lock;
     int64_t asked_at;    /* on clock_ms(): when the acquire was started */
+    int64_t renewed_at;  /* the same: the last grant or renewal, even if it has added no time */
     int cause;           /* of its failure: see dlock_cause() */
     struct waiting waiting;
     struct retry retry;

@@ -6,6 +6,7 @@
 #include "fuzz/shared/edges.h"
 
 enum { SERVER_REPLY_MAX = 256 };
+enum { SERVER_COUNT_IS_STEP = 8 };   /* a bit of the step C */
 
 /* The connection of the commands, or the inbox, that came last before `fd`; NULL: there is none. */
 static FUZZ_PLAIN struct socket *world_newest(struct world *world, bool inbox, int fd)
@@ -120,6 +121,42 @@ static inline int server_age(int id, unsigned how, char *line, size_t size)
     return snprintf(line, size, "$%d\r\n%s\r\n", length, text);
 }
 
+/* The reply to the script that counts the replicas. */
+static inline int server_replicas(const struct world *world, char *line, size_t size)
+{
+    static const char *const texts[8] = {
+        "role:master\r\nconnected_slaves:0\r\n",
+        "role:master\r\nconnected_slaves:1\r\nslave0:ip=a,state=online,offset=9,lag=0\r\n",
+        "role:master\r\nconnected_slaves:1\r\nslave0:ip=a,state=online,offset=9,lag=5\r\n",
+        "role:master\r\nconnected_slaves:1\r\nslave0:ip=a,state=send_bulk\r\n",
+        "role:master\r\nconnected_slaves:2\r\nslave0:ip=a\r\nslave1:ip=b\r\n",
+        "role:master\r\nconnected_slaves:0\r\nrepl_backlog_active:1\r\n",
+        "role:slave\r\nconnected_slaves:0\r\n",
+        "",
+    };
+    const char *text = texts[world->replicas & 7];
+    return snprintf(line, size, "$%zu\r\n%s\r\n", strlen(text), text);
+}
+
+/* The oldest command that the server has not answered, or NULL. */
+static inline const struct sent *server_next(const struct socket *socket)
+{
+    const bool has_one = socket != NULL && socket->answered < socket->count;
+    return has_one ? &socket->commands[(socket->first + socket->answered) % COMMANDS] : NULL;
+}
+
+/* A count is answered together with the command before or after it, so an input need not know when
+ * one is due. */
+static inline void server_count(const struct world *world, struct socket *socket)
+{
+    const struct sent *sent = server_next(socket);
+    if (sent != NULL && sent->is_count && (world->replicas & SERVER_COUNT_IS_STEP) == 0) {
+        char line[SERVER_REPLY_MAX];
+        socket->answered++;
+        server_say(socket, line, (size_t)server_replicas(world, line, sizeof line));
+    }
+}
+
 static inline int64_t server_us(const struct world *world)
 {
     return INT64_C(1700000000000000) + world->now * 1000 + world->jump_us;
@@ -189,6 +226,9 @@ static inline int server_reply(struct world *world, const struct socket *socket,
     case DLOCKI_COMMAND_MAP:
         return server_map(how, much, line, size);
     case DLOCKI_COMMAND_ROLE:
+        if (sent->is_count || world->replicas != 0) {   /* a cluster counts with INFO */
+            return server_replicas(world, line, size);
+        }
         return snprintf(line, size, "$11\r\nrole:%s\r\n", how < 7 ? "master" : "slave ");
     case DLOCKI_COMMAND_WAIT:
         return snprintf(line, size, ":%u\r\n", how < 6 ? 1 : much);
@@ -208,10 +248,13 @@ static inline void server_answer(struct world *world, struct socket *socket, uns
     char line[SERVER_REPLY_MAX];
     unsigned much = how >> 4;
     how &= 15;
-    if (socket == NULL || socket->answered >= socket->count) {
+    server_count(world, socket);
+    const struct sent *sent = server_next(socket);
+    if (sent == NULL) {
         return;
     }
-    const struct sent *sent = &socket->commands[(socket->first + socket->answered++) % COMMANDS];
+
+    socket->answered++;
     if (how >= 14) {
         server_redirect(world, socket, much);
     } else if (how >= 10 || (how >= 8 && sent->kind != DLOCKI_COMMAND_ASK)) {
@@ -220,15 +263,16 @@ static inline void server_answer(struct world *world, struct socket *socket, uns
         server_send(world, socket, line,
                     (size_t)server_reply(world, socket, sent, how, much, line, sizeof line));
     }
+    server_count(world, socket);
 }
 
 /* Answers on all connections: commands about locks with `how`, and all others with success. */
 static inline void server_answer_all(struct world *world, unsigned how)
 {
     for (struct socket *socket = world->sockets; socket < world->sockets + SOCKETS; socket++) {
-        while (socket->answered < socket->count) {
-            int kind = socket->commands[(socket->first + socket->answered) % COMMANDS].kind;
-            server_answer(world, socket, kind >= DLOCKI_COMMAND_SET ? how : 0);
+        server_count(world, socket);
+        for (const struct sent *sent; (sent = server_next(socket)) != NULL;) {
+            server_answer(world, socket, sent->kind >= DLOCKI_COMMAND_SET ? how : 0);
         }
     }
 }
@@ -290,12 +334,14 @@ static inline void server_raw(const struct world *world, struct socket *socket,
     size_t from = 0;
     long used = 1;
     count = count < input->left ? count : input->left;
+    server_count(world, socket);
     server_send(world, socket, (const char *)input->at, count);
     while (socket != NULL && from < count && used > 0) {   /* so many answers were that */
         used = fuzz_skip((const char *)input->at + from, count - from);
         from += used > 0 ? (size_t)used : 0;
         socket->answered += used > 0 && socket->answered < socket->count;
     }
+    server_count(world, socket);
     input->at += count;
     input->left -= count;
 }

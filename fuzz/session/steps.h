@@ -35,6 +35,9 @@ static inline void world_act(struct world *world, char step, unsigned how)
     case 'L':
         world->ahead = how;
         break;
+    case 'C':
+        world->replicas = how;
+        break;
     case 'g':
         server_tell(world, inbox, how);
         break;
@@ -77,6 +80,7 @@ static FUZZ_PLAIN bool step_replies(char step)
  *  y how    randomness and descriptors are there, or not
  *  u how    answers on all connections               k n      steps skip the n newest connections
  *  L n      n other clients are ahead in each queue, so that a waiter steps out of a long one
+ *  C how    what a count of the replicas finds from now on: see server_replicas
  *  Z n v    in the next step with replies, the n-th number or status of each takes the edge v */
 static void world_step(struct world *world, char step, struct fuzz_input *input)
 {
@@ -88,7 +92,7 @@ static void world_step(struct world *world, char step, struct fuzz_input *input)
         world->edge.is_due = true;
         world->edge.which = fuzz_byte(input);
         world->edge.value = fuzz_byte(input);
-    } else if (step != 0 && strchr("sogenwtjyukL", step) != NULL) {   /* or the next byte may be */
+    } else if (step != 0 && strchr("sogenwtjyukLC", step) != NULL) {   /* or the next byte may be */
         world_act(world, step, fuzz_byte(input));
     }
 
@@ -120,8 +124,9 @@ static inline void world_block(struct world *world, struct fuzz_input *input, dl
 
 static inline void world_unblock(struct world *world)
 {
-    FUZZ_CHECK(!world->bounded || world->now <= world->deadline);
+    FUZZ_CHECK(world_is_timely(world));
     world->blocked = NULL;
+    world->turn.is_possible = false;
 }
 
 static inline void world_end(struct world *world)

@@ -14,6 +14,7 @@ enum {
     DOWN_MAX = 200000,   /* bytes of the server that nobody has read */
     FIRST_FD = 1 << 20,  /* no descriptor of ours is so large: to write to it is nothing */
     PORT_AT = offsetof(struct sockaddr_in, sin_port),
+    TURN_REPLY_MS = 250,
     SPINS = 20000
 };
 
@@ -40,6 +41,7 @@ struct sent {
     bool fenced;
     bool plain;
     bool takes_any_reply;   /* the library skips nested arrays in it, and it grants nothing */
+    bool is_count;          /* the script that counts a plain URL's replicas                */
     char letter;
     int64_t expiry_ms;
     int64_t at;   /* when its last byte left */
@@ -58,6 +60,7 @@ struct socket {
     int server;   /* of a quorum; else 0 */
     bool up;
     bool inbox;
+    bool is_clogged;   /* the last send has left bytes, which may have a WAIT */
     char channel[DLOCKI_CHANNEL_SIZE];   /* that it has subscribed to */
     bool lost;     /* the witness cannot read on: nothing more is granted here */
     int ends;      /* behind what the server said: 0 nothing, 1 end of file, 2 reset */
@@ -79,6 +82,12 @@ struct edge {
     unsigned value;
 };
 
+/* An acquire that does without replicas may outlast its bound once, if a WAIT has held it up. */
+struct turn {
+    bool is_possible;
+    int waits_ended;   /* before the call began */
+};
+
 struct world {
     int64_t now;
     int64_t limit;      /* a blocked call looks up then */
@@ -91,8 +100,10 @@ struct world {
     long send_room;     /* -1 = any number of bytes, -2 = sending fails */
     unsigned passed;    /* steps go to the connection that has this many newer ones */
     unsigned ahead;     /* the number of other clients in each queue */
+    unsigned replicas;  /* what the step C has chosen: see server_replicas */
     struct edge edge;
     bool is_quorum;
+    bool is_cluster;
     bool no_random;
     bool no_descriptors;
     bool woken;
@@ -105,6 +116,8 @@ struct world {
     dlock_lock *blocked_lock;
     bool bounded;
     int64_t deadline;
+    struct turn turn;     /* of the call that blocks                         */
+    int waits;            /* the number of WAITs that may have been sent    */
     int spins;
     uint64_t connected;   /* sockets that have come up                       */
     uint64_t places;      /* a bit for each place in a reply, modulo 64      */
@@ -121,6 +134,47 @@ static inline bool sent_is_login(const struct sent *sent)
 static inline int64_t session_bound_ms(const struct world *world)
 {
     return (int64_t)world->connect_timeout_ms + world->command_timeout_ms;
+}
+
+/* The timeout of a WAIT. */
+static inline int64_t world_wait_ms(const struct world *world)
+{
+    return dlocki_least(DLOCK_DEFAULT_REPLICAS_TIMEOUT_MS, world->command_timeout_ms / 4 + 1);
+}
+
+/* The number of WAITs whose replies the library may be waiting for. */
+static inline int world_waits_owed(const struct world *world)
+{
+    int owed = 0;
+    for (int i = 0; i < SOCKETS; i++) {
+        const struct socket *socket = &world->sockets[i];
+        owed += socket->is_clogged;
+        for (int j = 0; j < socket->count; j++) {
+            owed += socket->commands[(socket->first + j) % COMMANDS].kind == DLOCKI_COMMAND_WAIT;
+        }
+    }
+    return owed;
+}
+
+/* Call when an acquire begins. */
+static inline struct turn turn_begin(const struct world *world, bool fails_open)
+{
+    const bool is_possible = !world->is_quorum && (!world->is_cluster || fails_open);
+    return (struct turn){is_possible, world->waits - world_waits_owed(world)};
+}
+
+/* The time for the rest of one WAIT, and for the reply to the ask. */
+static inline int64_t turn_ms(const struct world *world, struct turn turn)
+{
+    return turn.is_possible && world->waits > turn.waits_ended
+               ? world_wait_ms(world) + TURN_REPLY_MS
+               : 0;
+}
+
+/* Is the call that blocks within its bound? */
+static inline bool world_is_timely(const struct world *world)
+{
+    return !world->bounded || world->now <= world->deadline + turn_ms(world, world->turn);
 }
 
 /* -------------------------------------------------------------------------------------- bytes */

@@ -171,6 +171,8 @@ static inline void site_describe(struct sites *sites, struct mock_link *link,
         mock_reply(mock, link, "[mode|%s|role|%s]", mode, role);
     } else if (letter == 'I') {
         mock_reply(mock, link, "%s:%s~", site->kind == SITE_SENTINEL ? "none" : "role", role);
+    } else if (letter == 'w') {
+        mock_reply(mock, link, "role:%s~connected_slaves:0~", role);
     } else if (letter == 'n') {
         mock_reply(mock, link, "%s:%d%039d", sites->have_ids ? "run_id" : "none", site->server, 0);
     } else if (letter == 'u') {

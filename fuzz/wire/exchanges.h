@@ -3,6 +3,7 @@
  *
  *     a acquire   e extend   r release   i inspect   b break   o once      the scripts
  *     s scan      c clients  h shard     n run_id    t step_out  x any other script
+ *     k mark      w replicas (the count of a plain URL)
  *     L CLIENT LIST          N CLIENT NO-TOUCH       M SENTINEL MYID
  *     u PUBSUB NUMSUB        m SENTINEL MASTER       g SENTINEL GET-MASTER-ADDR-BY-NAME
  *     O CLUSTER NODES        p SENTINEL SENTINELS
@@ -52,7 +53,7 @@ static inline char exchange_letter(const struct fuzz_reply *words)
         [DLOCKI_SCRIPT_SCAN] = 's',          [DLOCKI_SCRIPT_CLIENTS] = 'c',
         [DLOCKI_SCRIPT_SHARD] = 'h',         [DLOCKI_SCRIPT_RUN_ID] = 'n',
         [DLOCKI_SCRIPT_STEP_OUT] = 't',      [DLOCKI_SCRIPT_MARK] = 'k',
-        [DLOCKI_SCRIPT_RELEASE_CLAIM] = 'r',
+        [DLOCKI_SCRIPT_RELEASE_CLAIM] = 'r', [DLOCKI_SCRIPT_REPLICAS] = 'w',
     };
 
     FUZZ_CHECK(words->texts[0] != NULL);

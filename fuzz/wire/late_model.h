@@ -10,7 +10,7 @@
 
 #include "fuzz/wire/late_servers.h"
 
-enum { LATE_CALLS = 8, LATE_CASES = 40 };
+enum { LATE_CALLS = 8, LATE_CASES = 40, LATE_LEASE_MS = 30000 };
 
 struct late {
     struct fuzz_memory memory;   /* first, for fuzz_alloc */
@@ -39,6 +39,12 @@ static bool late_grants(const struct late *late)
     return late->servers.agrees && (late->servers.confirms || !needs_replicas);
 }
 
+/* The second half of a default lease counts only if a replica has it. */
+static bool late_lease_is_sound(const struct late *late)
+{
+    return late->servers.confirms || dlock_remaining_ms(&late->lock) <= LATE_LEASE_MS;
+}
+
 /* --- the calls. Each returns whether it has succeeded. */
 
 static bool late_acquire(struct late *late)
@@ -47,7 +53,7 @@ static bool late_acquire(struct late *late)
 
     const dlock_options options = {.wait_ms = DICE_NUMBER(0, 900, 8000)};
     const bool answer = dlock_acquire(late->factory, &late->lock, "k", &options);
-    FUZZ_CHECK(!answer || late_grants(late));
+    FUZZ_CHECK(!answer || (late_grants(late) && late_lease_is_sound(late)));
     FUZZ_CHECK(!answer || dlock_fence(&late->lock) == (uint64_t)late->servers.stamp);
     return answer;
 }

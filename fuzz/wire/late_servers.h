@@ -136,7 +136,7 @@ static inline void late_other_reply(struct late_servers *servers, struct mock_li
         mock_reply(mock, link, "[server|redis|mode|%s|role|master|modules|[]]", mode);
     } else if (letter == 'n' || letter == 'M') {
         mock_reply(mock, link, "%s%d%039d", letter == 'n' ? "run_id:" : "", link->address, 0);
-    } else if (letter == 'I') {
+    } else if (letter == 'I' || letter == 'w') {
         mock_reply(mock, link,
                    "run_id:%d%039d~uptime_in_seconds:9000~role:master~connected_slaves:%d~"
                    "%srepl_backlog_active:%d~",

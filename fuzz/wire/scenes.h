@@ -139,7 +139,7 @@ static inline void scene_case(void)
     static const char *const healthy[] = {"A+OK",   "S+OK",         "C+OK",
                                           "P+PONG", "Irole:master", "H[role|master]",
                                           "nnone",  "hshard",       "a:1700000000000000",
-                                          "e:1",    "r:1"};
+                                          "e:1",    "r:1",          "w^connected_slaves:0"};
     static void (*const scenes[])(struct scene *) = {
         scene_of_holder,       scene_of_waiter,        scene_of_surplus,
         scene_of_denial,       scene_of_strange_error, scene_of_login,

@@ -101,7 +101,7 @@ def _check_on_lost(on_lost: object) -> None:
 
 
 def make_request(
-    key: str | bytes, wait: float, lease: float, holders: int, label: str | None,
+    key: str | bytes, wait: float, lease: float | None, holders: int, label: str | None,
     max_hold: float | None, keep: float | None, on_lost: _OnLost | None, no_scripts: bool,
 ) -> Request:
     _check_holders(holders)
@@ -112,7 +112,7 @@ def make_request(
     if no_scripts and (holders != 1 or label):
         raise ValueError("With no_scripts, holders must be 1, and label must be None.")
 
-    lease_ms = milliseconds("lease", lease, _LEASE_MIN, _LEASE_MAX)
+    lease_ms = 0 if lease is None else milliseconds("lease", lease, _LEASE_MIN, _LEASE_MAX)
     max_hold_ms = 0 if max_hold is None else milliseconds("max_hold", max_hold, _MAX_HOLD_MIN)
     keep_ms = 0 if keep is None else milliseconds("keep", keep, 0, _LEASE_MAX)
     return Request(encode_key(key), milliseconds("wait", wait), lease_ms, holders, label,

@@ -232,6 +232,7 @@ typedef struct dlocki_view {
     int names;              /* never NAMES_GONE */
     int phase;              /* UNUSED unless the handle names a record, or one that is gone */
     bool gone;
+    bool is_unconfirmed;
     int64_t remaining_ms;
 } dlocki_view;
 
@@ -241,7 +242,7 @@ typedef struct dlocki_view {
  * Hence the handle notes that it was seen LOST: a fence that was 0 must not come back. */
 static inline dlocki_view dlocki_peek(const dlock_lock *handle, bool timed)
 {
-    dlocki_view view = {DLOCKI_NAMES_NOTHING, DLOCKI_PHASE_UNUSED, false, 0};
+    dlocki_view view = {DLOCKI_NAMES_NOTHING, DLOCKI_PHASE_UNUSED, false, false, 0};
     if (handle == NULL) {
         return view;
     }
@@ -253,6 +254,7 @@ static inline dlocki_view dlocki_peek(const dlock_lock *handle, bool timed)
     }
 
     view.phase = dlocki_load(&visit.lock->_phase);
+    view.is_unconfirmed = dlocki_load(&visit.lock->_is_unconfirmed) != 0;
     const int64_t until = dlocki_load_instant(&visit.lock->_valid_until);
     view.gone = dlocki_load_instant(&visit.lock->_generation) != visit.generation;   /* last */
 

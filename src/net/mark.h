@@ -6,7 +6,7 @@
 #include "protocol/verdicts.h"
 #include "factory/factory.h"
 #include "factory/calls.h"
-#include "net/replicas.h"
+#include "net/replicas/replies.h"
 #include "net/restart.h"
 #include "net/flights.h"
 

@@ -66,6 +66,7 @@ struct scene {
         dlock_config config = DLOCK_INIT;
         config.connect_timeout_ms = config.command_timeout_ms = 30000;
         config.abstain_ms = DLOCK_NO_ABSTAIN;
+        config.replicas = DLOCK_NO_REPLICAS;   // tests count the scripts
         return dlock::factory(server.url, config);
     }
     bool has(const char *key) { return server_integer(&server, "EXISTS %s", key) == 1; }

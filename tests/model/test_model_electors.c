@@ -82,7 +82,9 @@ TEST(a_node_tells_what_it_has_heard)
     const struct model_node nodes[] = {
         {model, "a", 1, "A", NULL}, {NULL, "b", 2, "B", NULL}, {NULL, "c", 3, "C", &nodes[0]}};
     const struct model_link links[] = {
-        {0, 5, false, false, false}, {8, 7, true, false, false}, {4, 3, false, true, true}};
+        {.pong_received_ms = 5},
+        {.ping_sent_ms = 8, .pong_received_ms = 7, .suspected = true},
+        {.ping_sent_ms = 4, .pong_received_ms = 3, .failed = true, .disconnected = true}};
     const struct model_slots slots[] = {{0, MODEL_SLOTS - 1, &nodes[0], NULL},
                                         {7, 7, &nodes[1], NULL}};
     const struct model_cluster cluster = {nodes, 3, slots, 2, false};

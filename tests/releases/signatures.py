@@ -10,6 +10,9 @@ import types
 
 import dlock
 
+# Arguments whose default has changed on purpose, with a step in the changelog: (old, new).
+CHANGED_DEFAULTS = {"lease": (30, None)}
+
 
 def load_release(folder):
     """The release's stub file stands in for its C module, so nothing is compiled."""
@@ -35,7 +38,8 @@ def compare_calls(name, old, new):
             yield f"{name}: {was.name} has become {now.kind.description}"
         elif was.kind != was.KEYWORD_ONLY and list(current).index(was.name) != place:
             yield f"{name}: {was.name} has moved"
-        elif was.default not in (was.empty, now.default):
+        elif (was.default not in (was.empty, now.default)
+              and CHANGED_DEFAULTS.get(was.name) != (was.default, now.default)):
             yield f"{name}: {was.name} no longer defaults to {was.default}"
 
     for now in current.values():

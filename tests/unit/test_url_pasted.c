@@ -170,7 +170,7 @@ static const char *const refusals[][2] = {
     {"h?wait_replicas=1", "?replicas="},
     {"h?replicas=S3CRET", "replicas"},
     {"h?replicas=1&replicas=2", "twice"},
-    {"h?replicas_timeout_ms=9", "replicas"},
+    {"h?replicas=0&replicas_timeout_ms=9", "replicas"},
     {"h?replicas=1&replicas_timeout_ms=0", "replicas_timeout_ms"},
     {"h?connect_timeout_ms=S3CRET", "connect_timeout_ms is no time"},
     {"h?command_timeout_ms=-1", "command_timeout_ms is no time"},
@@ -468,6 +468,7 @@ TEST(the_url_has_settings_and_the_config_overrides_them)
     expect_settings(all, NULL, "1 2 3 4 6 url");
     expect_settings(all, &config, "10 20 30 40 60 c");
     expect_settings(all, &(dlock_config){.client_name = ""}, "1 2 3 4 6 ");
+    expect_settings("h?replicas_timeout_ms=9", NULL, "1500 1000 0 9 1009 ");
     expect_settings("h?replicas=0", NULL, "1500 1000 0 0 1000 ");
     expect_settings("h?replicas=1", NULL, "1500 1000 1 250 1250 ");
     expect_settings("h?replicas=1", &(dlock_config){.replicas_timeout_ms = 5},

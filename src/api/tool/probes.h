@@ -1,6 +1,7 @@
 /* For the command: tries what a server allows, and removes the keys of such tries. */
 #pragma once
 #include "tool.h"
+#include "net/replicas/info.h"
 #include "api/inspect.h"
 #include "api/progress.h"
 #include "api/tool/jobs.h"
@@ -55,6 +56,18 @@ DLOCK_DEF int dlocki_tool_try_eval(dlock_factory *factory, const char *key, dloc
     dlocki_query query = dlocki_job_query(DLOCKI_SCRIPT_EVICTION, "0", reply);
     query.is_single = true;
     return dlocki_probe_query(factory, key, query, error);
+}
+
+DLOCK_DEF int dlocki_tool_count_replicas(dlock_factory *factory, const char *key)
+{
+    char text[sizeof((dlocki_acks *)0)->info_bytes] = "";
+    const dlocki_tool_buffer reply = {text, sizeof text};
+    dlock_error error;
+    (void)dlocki_probe_query(factory, key, dlocki_job_query(DLOCKI_SCRIPT_REPLICAS, "", reply),
+                             &error);
+
+    const dlocki_replication_info info = dlocki_replication_info_read(text);
+    return error.code == DLOCK_OK && info.is_readable ? info.listed : -1;
 }
 
 DLOCK_DEF int dlocki_tool_try_command(dlock_factory *factory, const char *command,

@@ -47,7 +47,8 @@ DLOCK_DEF bool dlocki_tool_take_over(dlock_factory *factory, dlock_lock *lock, c
 
     memcpy(record->_label, tenure->label, sizeof record->_label);   /* in its stored form */
     record->_plain = tenure->servers[server].release;
-    record->_lease_ms = options->expiry_ms;
+    /* The default lease may have had a reserve. */
+    record->_lease_ms = dlocki_most(options->expiry_ms, dlocki_lease_for(remaining_ms, true));
     dlocki_say_ok(&record->_why);
 
     dlocki_event granted = DLOCK_INIT;

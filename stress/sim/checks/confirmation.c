@@ -1,24 +1,27 @@
 /* With no option, a client of a fleet or a cluster counts a grant or a renewal only if the replicas
- * confirm it, or the electors vouch for the master.
+ * confirm it, or the electors vouch for the master. plain_url.c has the rules without electors.
  *
- * In a life with one fault, such a client never relies on a lease that the new master lacks. Only
- * these leases are excused, each until its own end, and the records of jobs from the same windows:
+ * In a life with one fault, such a client never relies on a lease that the new master lacks, unless
+ * dlock_is_degraded() says so. Only these leases are excused, each until its own end, and the
+ * records of jobs from the same windows. A lease that names no length is excused for 30 s at most.
  *
- * - that of an acquire with fail_open;
- * - with Sentinel, one from the first 3 s of a partition that resets connections, on a connection
- *   that was made after the partition began;
- * - in a cluster, one from the first half node timeout plus 1.5 s of such a partition;
- * - with Sentinel, one from between the end of a partition and the announcement of a failover that
- *   had already begun, unless its leader had told the client of it;
- * - with Sentinel, one from the first 2 s after a partition that resets connections, if the client
- *   has only ever heard a sentinel that was cut off;
- * - in a cluster, one from between the end of a partition and the demotion of the old master,
- *   unless the connection has seen that partition in the last 5 s.
+ * - With Sentinel, one from the first 3 s of a partition that resets connections, if the client
+ *   reaches both sides, on a connection that was made after the partition began.
+ * - In a cluster, one from the first half node timeout plus 1.5 s of such a partition, if the
+ *   client reaches both sides.
+ * - With Sentinel, one from between the end of a partition and the announcement of a failover that
+ *   had already begun, unless its leader had told the client of it.
+ * - With Sentinel, one from the first 2 s after a partition that resets connections, if the client
+ *   has only ever heard a sentinel that was cut off.
+ * - In a cluster, one from between the end of a partition and the demotion of the old master.
+ *
+ * The last three do not apply to a connection that has seen the partition in the last 5 s.
  *
  * In all lives, a missing replica may delay a write by one WAIT and by the wait for the electors.
  * That excuses no loss of a renewed lock whose lease outlasts this delay, unless a fault also keeps
- * the electors from vouching. If the one fault of a life is harmless, a lease of 2 s is enough. The
- * numbers are repeated here, so that a change of the library shows. */
+ * the electors from vouching. If the one fault of a life is harmless, a lease of 2 s is enough. If
+ * it is a crash, a lock that names no lease outlasts it. The numbers are repeated here, so that a
+ * change of the library shows. */
 #include "stress/sim/checks/confirmation.h"
 #include "stress/sim/checks/excuses.h"
 #include "stress/sim/checks/judge.h"
@@ -38,6 +41,9 @@ enum {
     VETO_US = 2000000,   /* a leader's reply outweighs the other sentinels for this time */
     KEPT_MS = 2000,   /* a harmless fault costs no renewed lock with such a lease */
     CUT_US = 2000000,   /* pongs that are overdue for this time show a partition */
+    OUTLIVES_US = 1000000,   /* without electors, a write waits this long after a miss */
+    TURN_US = 500000,   /* an ask that a WAIT has held up may take this much longer */
+    RESERVED_US = 1000000,   /* a lock that was held for this time has its reserve */
     REJOIN_US = 5000000   /* after that, a connection trusts no elector for this time */
 };
 
@@ -54,14 +60,19 @@ enum {
 
 static int replica_count(const struct world *world)
 {
-    return world->fleet.stands ? REPLICAS : world->cluster.stands ? 1 : 0;
+    return world->fleet.stands ? REPLICAS : world->cluster.stands || world->managed.stands;
+}
+
+bool master_has_replicas(const struct world *world)
+{
+    return replica_count(world) > 0 || world->service.stands;
 }
 
 bool has_plain_url(const struct client *client)
 {
     const struct world *world = client->world;
-    const int every = world->one_fault.stands ? CLIENTS : 3;   /* one fault judges no such client */
-    return world->cluster.stands && client->number % every == 0;
+    const int every = world->one_fault.stands ? CLIENTS : 3;   /* a partition can mislead it */
+    return world->cluster.stands ? client->number % every == 0 : !world->fleet.stands;
 }
 
 void confirmation_draw(struct client *client)
@@ -76,8 +87,14 @@ void confirmation_draw(struct client *client)
 
 static bool has_default(const struct client *client)
 {
-    return replica_count(client->world) > 0 && client->replicas == 0 && !client->skips_replicas &&
-           !has_plain_url(client) && !client->no_info;
+    return master_has_replicas(client->world) && client->replicas == 0 && !client->skips_replicas &&
+           !client->no_info;
+}
+
+/* Without INFO, the electors still name the replicas. */
+bool may_see_replicas(const struct client *client)
+{
+    return master_has_replicas(client->world) && !client->skips_replicas;
 }
 
 bool awaits_replicas(const struct client *client)
@@ -95,25 +112,49 @@ static bool is_guarded(const struct client *client)
 {
     const struct world *world = client->world;
     return world->one_fault.stands && !world->restarts.stand && has_default(client) &&
-           !client->no_epoch;
+           !client->no_epoch && has_plain_url(client) == world->managed.stands;
 }
 
 /* --------------------------------------------------------------------------------------- delays */
 
 /* Only a replica that is connected and stalled makes a client of a cluster wait for new pongs. */
-static int64_t delay_us(const struct world *world)
+static int64_t delay_us(const struct client *client)
 {
+    const struct world *world = client->world;
     const int fault = world->one_fault.stands ? world->one_fault.fault : FAULT_COUNT;
     const bool stalls = fault == FAULT_REPLICA_STALL || fault == FAULT_REPLICA_LAG;
     const int64_t ping_us = world->fleet.stands || stalls ? world->electors.period_us : 0;
-    return slewed_most(world, WAIT_US + ping_us + ASKS_US) + 4 * longest_trip_us(world) + SLACK_US;
+    const int64_t vouch_us = has_plain_url(client) ? OUTLIVES_US : ping_us;
+    return slewed_most(world, WAIT_US + vouch_us + ASKS_US) + 4 * longest_trip_us(world) + SLACK_US;
+}
+
+/* Only a call that cannot fail for want of a replica gets that turn. */
+int64_t turn_us(const struct hand *hand)
+{
+    const struct client *client = hand->client;
+    const bool gets_turn =
+        has_default(client) && (has_plain_url(client) || hand->options.fail_open);
+    return gets_turn ? slewed_most(client->world, TURN_US) : 0;
+}
+
+bool wait_has_ended(const struct hand *hand)
+{
+    const struct world *world = hand->client->world;
+    const int64_t wait_us = slewed_least(world, hand->options.wait_ms * MS * 99 / 100);
+    return hand->doing == ASKING && hand->options.wait_ms > 0 &&
+           world->now - hand->began_at >= wait_us - MS;
+}
+
+bool goes_on_without_lock(const struct hand *hand)
+{
+    const bool has_grant = lock_state(hand->lock) != STATE_DEGRADED;
+    return dlock_is_degraded(hand->lock) && !(has_grant && wait_has_ended(hand));
 }
 
 /* A renewal begins when a quarter of the lease has passed. */
 bool outlasts_confirmation(const struct hand *hand)
 {
-    const struct world *world = hand->client->world;
-    return !has_default(hand->client) || hand->options.expiry_ms * MS / 2 > delay_us(world);
+    return !has_default(hand->client) || hand->options.expiry_ms * MS / 2 > delay_us(hand->client);
 }
 
 static bool is_connected_to(const struct client *client, int server)
@@ -132,7 +173,7 @@ static bool is_connected_to(const struct client *client, int server)
 }
 
 /* A fault that hits a node of a cluster hinders all clients anyway. */
-static bool can_get_word(const struct client *client)
+static bool reaches_electors(const struct client *client)
 {
     const struct fleet *fleet = &client->world->fleet;
     int vouching = 0;
@@ -157,7 +198,7 @@ static bool is_stuck(const struct client *client)
 {
     const struct world *world = client->world;
     if (has_default(client)) {
-        return !can_get_word(client);
+        return !reaches_electors(client);
     }
     return awaits_all_replicas(client) && (world->cluster.stands || world->one_fault.stands);
 }
@@ -168,9 +209,9 @@ void confirmation_watch(struct world *world)
         return;
     }
 
-    const int64_t until = world->now + delay_us(world);
     for (int i = 0; i < world->client_count; i++) {
         struct client *client = &world->clients[i];
+        const int64_t until = world->now + delay_us(client);
         if (has_default(client)) {
             pause_until(client, until);
         }
@@ -180,23 +221,34 @@ void confirmation_watch(struct world *world)
     }
 }
 
-/* Under a harmless fault, an attempt has time for the electors unless nodes ping rarely. */
+/* Under a harmless fault, an attempt has time for the electors unless nodes ping rarely. A plain
+ * URL needs no time. */
 void judge_confirmed_acquire(struct world *world, const struct hand *hand, bool answer)
 {
     const struct client *client = hand->client;
     const dlock_error *why = dlock_why(hand->lock);
     const bool has_time = hand->options.wait_ms <= 0 && outlasts_confirmation(hand) &&
-                          delay_us(world) < PATIENCE_US + SLACK_US;
+                          delay_us(client) < PATIENCE_US + SLACK_US;
+    const bool needs_no_time =
+        world->managed.stands && (hand->options.wait_ms <= 0 || hand->options.wait_ms >= QUICK_MS);
     if (answer || why->code != DLOCK_UNREACHABLE || !has_default(client)) {
         return;
     }
 
     world->counts->confirmations.denied += dlock_cause(hand->lock) == DLOCK_CAUSE_FEW_REPLICAS;
-    if (one_fault_is_harmless(world) && has_time && !client->hurries &&
+    if (one_fault_is_harmless(world) && (has_time || needs_no_time) && !client->hurries &&
         !is_troubled(world, hand, hand->began_at)) {
         find(world, "client %d.%d gets no lock, although the fault is harmless", client->number,
              hand->number);
     }
+}
+
+/* No crash here takes longer to mend than with default timers. */
+static bool must_outlast_crash(const struct hand *hand)
+{
+    const struct one_fault *one = &hand->client->world->one_fault;
+    return one->fault == FAULT_MASTER_CRASH && hand->names_no_lease && is_guarded(hand->client) &&
+           hand->known_at + RESERVED_US < one->partition.began_at;
 }
 
 /* Until the electors have replied, a renewal counts up to the earliest time for a failover. */
@@ -205,10 +257,16 @@ void judge_confirmed_loss(struct world *world, const struct hand *hand)
     const struct client *client = hand->client;
     const dlock_options *options = &hand->options;
     const bool is_renewed = hand->doing == HOLDING && hand->renews && options->max_hold_ms == 0;
-    if (one_fault_is_harmless(world) && has_default(client) && is_renewed && !client->hurries &&
-        options->expiry_ms - options->margin_ms >= KEPT_MS) {
+    if (!has_default(client) || !is_renewed || client->hurries) {
+        return;
+    }
+
+    if (one_fault_is_harmless(world) && options->expiry_ms - options->margin_ms >= KEPT_MS) {
         find(world, "client %d.%d lost its renewed lock, although the fault is harmless",
              client->number, hand->number);
+    } else if (must_outlast_crash(hand)) {
+        find(world, "client %d.%d names no lease, and a crash has cost it its lock", client->number,
+             hand->number);
     }
 }
 
@@ -227,13 +285,15 @@ static bool has_connected_since(const struct client *client, int64_t since)
     return false;
 }
 
-/* The replicas have hung up, and the electors do not miss the master yet. */
+/* The replicas have hung up, and the electors, which the client reaches, do not miss the master
+ * yet. */
 static bool is_in_reset_window(const struct client *client)
 {
     const struct world *world = client->world;
     const struct partition *partition = &world->one_fault.partition;
     const int64_t age_us = world->now - partition->began_at;
-    if (world->one_fault.fault != FAULT_RESET_PARTITION || partition->stage == PARTITION_NONE) {
+    if (world->one_fault.fault != FAULT_RESET_PARTITION || partition->stage == PARTITION_NONE ||
+        partition->sides[client->number] != SIDE_BOTH) {
         return false;
     }
     if (world->fleet.stands) {
@@ -262,7 +322,7 @@ static bool is_in_late_failover(const struct client *client)
            !knows_of_it;
 }
 
-/* The other sentinels have always refused this client, so it takes the word of the one that was cut
+/* The other sentinels have always refused this client, so it trusts the one that was cut
  * off. That sentinel hears its peers again before they tell it of the failover. */
 static bool trusts_outdated_sentinel(const struct client *client)
 {
@@ -273,40 +333,71 @@ static bool trusts_outdated_sentinel(const struct client *client)
            has_healed_within(world, OUTDATED_US + longest_trip_us(world));
 }
 
-void confirmation_note_command(struct world *world, struct socket *socket,
-                               const struct request *request)
+/* A count follows each question to the sentinels, so counts in a row show a write that waits. */
+static bool meets_long_silence(const struct world *world, const struct socket *socket)
 {
-    const bool asks_masters = word_is(request, 0, "CLUSTER") && word_is(request, 1, "NODES");
-    if (world->cluster.stands && asks_masters && electors_have_suspect(world, socket->host) &&
-        electors_owe_pongs(world, socket->host, CUT_US + SLACK_US)) {
+    const struct partition *partition = &world->one_fault.partition;
+    const int64_t silence_us = most(CUT_US, partition_down_after_us(world)) * 102 / 100 + SLACK_US;
+    const bool is_waiting = socket->counted_at > socket->wrote_at &&
+                            world->now - socket->counted_at < ASKS_US + SLACK_US &&
+                            world->now - socket->wrote_at > OUTLIVES_US + SLACK_US;
+    return is_waiting && socket->host == 0 && world->now < partition->heals_at &&
+           world->now > partition->began_at + silence_us;
+}
+
+static bool sees_cut(const struct world *world, const struct socket *socket,
+                     const struct request *request)
+{
+    if (world->fleet.stands) {
+        return word_is(request, 1, "replication") && meets_long_silence(world, socket);
+    }
+    return world->cluster.stands && word_is(request, 0, "CLUSTER") &&
+           word_is(request, 1, "NODES") && electors_have_suspect(world, socket->host) &&
+           electors_owe_pongs(world, socket->host, CUT_US + SLACK_US);
+}
+
+void confirmation_note_command(struct world *world, struct socket *socket,
+                               const struct order *order)
+{
+    if (world->managed.stands) {
+        judge_plain_command(world, socket, order);
+    }
+    if (sees_cut(world, socket, &order->request)) {
         socket->saw_cut_at = world->now;
+    }
+
+    if (word_is(&order->request, 1, "replication")) {
+        socket->counted_at = world->now;
+    } else if (order->command != COMMAND_OTHER) {
+        socket->wrote_at = world->now;
     }
 }
 
-/* After a partition, the other masters answer the old one before it learns that it is replaced. */
-static bool is_in_rejoin(const struct client *client)
+static bool has_seen_cut(const struct client *client)
 {
     const struct world *world = client->world;
-    const struct partition *partition = &world->one_fault.partition;
-    if (!world->cluster.stands || !has_healed_within(world, CLUSTER_HEALED_US) ||
-        world->now > partition->announced_by + longest_trip_us(world)) {
-        return false;
-    }
-
     for (int i = 0; i < world->socket_count; i++) {
         const struct socket *socket = &world->sockets[i];
         if (socket->open && socket->client == client->number && socket->saw_cut_at > 0 &&
-            world->now < socket->saw_cut_at + REJOIN_US - SLACK_US) {
-            return false;
+            world->now < socket->saw_cut_at + REJOIN_US * 99 / 100 - SLACK_US) {
+            return true;
         }
     }
-    return true;
+    return false;
+}
+
+/* After a partition, the other masters answer the old one before it learns that it is replaced. */
+static bool is_in_rejoin(const struct world *world)
+{
+    return world->cluster.stands && has_healed_within(world, CLUSTER_HEALED_US) &&
+           world->now <= world->one_fault.partition.announced_by + longest_trip_us(world);
 }
 
 static bool is_in_window(const struct client *client)
 {
-    return is_in_reset_window(client) || is_in_late_failover(client) ||
-           trusts_outdated_sentinel(client) || is_in_rejoin(client);
+    const bool has_just_healed = is_in_late_failover(client) || trusts_outdated_sentinel(client) ||
+                                 is_in_rejoin(client->world);
+    return is_in_reset_window(client) || (has_just_healed && !has_seen_cut(client));
 }
 
 bool loses_no_write(const struct client *client)
@@ -318,26 +409,32 @@ void confirmation_note_belief(struct hand *hand)
 {
     struct world *world = hand->client->world;
     const int64_t safe_until = lock_safe_until(hand);
-    const bool is_new = safe_until > hand->counted_until;
-    hand->counted_until = safe_until;
-    if (!is_new || !has_default(hand->client)) {
+    if (!has_default(hand->client) || dlock_is_degraded(hand->lock)) {
         return;
     }
 
-    const bool fails_open = hand->doing == ASKING && hand->options.fail_open;
-    if (fails_open || is_in_window(hand->client)) {
-        hand->unconfirmed_until = safe_until;
+    const bool is_new = safe_until > hand->counted_until;
+    hand->counted_until = safe_until;
+    if (!is_new) {
+        return;
+    }
+
+    if (world->managed.stands ? plain_lease_is_excused(hand) : is_in_window(hand->client)) {
+        const int64_t named_us = most(hand->options.expiry_ms, hand->extend_ms) * MS;
+        hand->unconfirmed_until = hand->names_no_lease && hand->asks != ASKS_ADOPTION
+                                      ? least(safe_until, world->now + named_us)
+                                      : safe_until;
     }
 
     struct confirmation_counts *counts = &world->counts->confirmations;
     const bool is_short = replicas_are_short(world, hand->server);
-    counts->by_electors += !fails_open && is_short;
-    counts->by_replicas += !fails_open && !is_short;
+    counts->by_electors += is_short;
+    counts->by_replicas += !is_short;
 }
 
 void judge_unconfirmed(struct world *world, struct hand *hand)
 {
-    if (!is_guarded(hand->client)) {
+    if (!is_guarded(hand->client) || dlock_is_degraded(hand->lock)) {
         return;
     }
 

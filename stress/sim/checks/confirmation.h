@@ -2,13 +2,28 @@
 #ifndef SIM_CONFIRMATION_H
 #define SIM_CONFIRMATION_H
 
+#include "stress/sim/world/kernel.h"
 #include "stress/sim/world/types.h"
 
 /* Draws the client's option `replicas`. */
 void confirmation_draw(struct client *client);
 
-/* Does the client's URL lead to a cluster without naming one? */
+bool master_has_replicas(const struct world *world);
+
+/* Does the client's URL name no electors? In a cluster, it then has one node. */
 bool has_plain_url(const struct client *client);
+
+/* May a lock that names no lease get the reserve? */
+bool may_see_replicas(const struct client *client);
+
+/* By how much may an acquire outlast wait_ms, because another call's WAIT has held it up? */
+int64_t turn_us(const struct hand *hand);
+
+/* Has the hand's acquire used up its wait_ms? */
+bool wait_has_ended(const struct hand *hand);
+
+/* Is the lock degraded? A grant whose wait_ms has ended just before its confirmation is not. */
+bool goes_on_without_lock(const struct hand *hand);
 
 /* Does the client send WAIT, with the option `replicas` or by default? */
 bool awaits_replicas(const struct client *client);
@@ -27,7 +42,7 @@ bool outlasts_confirmation(const struct hand *hand);
 
 /* A server has executed a command. */
 void confirmation_note_command(struct world *world, struct socket *socket,
-                               const struct request *request);
+                               const struct order *order);
 
 /* The hand's lock is valid. */
 void confirmation_note_belief(struct hand *hand);
@@ -40,5 +55,13 @@ void judge_confirmed_loss(struct world *world, const struct hand *hand);
 
 /* An acquire has ended. */
 void judge_confirmed_acquire(struct world *world, const struct hand *hand, bool answer);
+
+/* --- plain_url.c */
+
+/* A managed master has executed a command. */
+void judge_plain_command(struct world *world, struct socket *socket, const struct order *order);
+
+/* May the lease that the hand has counted just now be missing on the next master? */
+bool plain_lease_is_excused(const struct hand *hand);
 
 #endif /* SIM_CONFIRMATION_H */

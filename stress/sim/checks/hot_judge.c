@@ -10,6 +10,7 @@
  * The first two apply to calls that no fault has touched. usher.c and judge.c check all calls. */
 #include "stress/sim/checks/grace.h"
 #include "stress/sim/checks/holders.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/clients/hot.h"
@@ -121,7 +122,7 @@ void judge_hot_command(struct world *world, const struct order *order, const str
 
 void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer)
 {
-    bool has_lock = answer && !dlock_is_degraded(hand->lock);
+    bool has_lock = answer && !goes_on_without_lock(hand);
     world->hot.used += has_lock && hand->key == HOT_KEY && hand->has_counted_grant;
     world->counts->hot.free_grants += has_lock && hand->key != HOT_KEY;
     if (world->hot.is_calm) {

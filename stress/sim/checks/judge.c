@@ -373,8 +373,8 @@ static void judge_grant(struct world *world, struct hand *hand)
 {
     hand->held_at = world->now;
     hand->extended = false;
-    judge_recovery(hand, DLOCK_OK, dlock_is_degraded(hand->lock));
-    if (dlock_is_degraded(hand->lock)) {
+    judge_recovery(hand, DLOCK_OK, goes_on_without_lock(hand));
+    if (goes_on_without_lock(hand)) {
         judge_degraded(world, hand);
         judge_named_degraded(world, hand);
         judge_password_degraded(world, hand);
@@ -410,7 +410,8 @@ int64_t longest_trip_us(const struct world *world)
 }
 
 /* Under any fault, an acquire neither gives up before wait_ms nor ends after it, unless a server
- * is young. Releasing several keys takes round trips on top, which only a fault makes long. */
+ * is young, or a WAIT has held it up. Releasing several keys takes round trips on top, which only a
+ * fault makes long. */
 static void judge_duration(struct world *world, const struct hand *hand, bool answer)
 {
     const dlock_options *options = &hand->options;
@@ -423,7 +424,8 @@ static void judge_duration(struct world *world, const struct hand *hand, bool an
     bool goes_on = hand->asks == ASKS_SEVERAL && !all_is_well(hand);
     int64_t slack_us = SLACK_US + (hand->asks == ASKS_SEVERAL ? 4 * longest_trip_us(world) : 0);
     int64_t drift_us = waited_us / 100 + slew_us(world, waited_us);
-    bool is_overdue = waited_us - drift_us - slack_us > most(wait_us, deferred_wait_us(hand));
+    int64_t due_us = most(wait_us, deferred_wait_us(hand));
+    bool is_overdue = waited_us - drift_us - slack_us - turn_us(hand) > due_us;
     if (!answer && !is_final && persists && waited_us + drift_us < wait_us) {
         find(world, "client %d.%d waited %lld ms only", hand->client->number, hand->number,
              (long long)(waited_us / MS));
@@ -431,7 +433,8 @@ static void judge_duration(struct world *world, const struct hand *hand, bool an
         find(world, "client %d.%d waited %lld ms, with a wait_ms of %lld", hand->client->number,
              hand->number, (long long)(waited_us / MS), (long long)options->wait_ms);
     } else if (!is_final) {
-        judge_retries(world, hand, dlock_is_degraded(hand->lock) ? DLOCK_UNREACHABLE : why->code);
+        bool lacks_grant = lock_state(hand->lock) == STATE_DEGRADED;
+        judge_retries(world, hand, lacks_grant ? DLOCK_UNREACHABLE : why->code);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "stress/sim/faults/slew.h"
 #include "stress/sim/checks/confirmation.h"
 #include "stress/sim/checks/put_backs.h"
+#include "stress/sim/clients/default_leases.h"
 #include "stress/sim/world/world.h"
 #include "stress/sim/faults/quorum_restart.h"
 
@@ -144,7 +145,7 @@ void judge_renewal(struct hand *hand)
     int64_t valid_until =
         options->auto_renew && hand->doing == HOLDING ? lock_valid_until(hand) : 0;
     int64_t hold_us = options->max_hold_ms * MS;
-    int64_t longest_us = slewed_most(world, hold_us + options->expiry_ms * MS);
+    int64_t longest_us = slewed_most(world, hold_us + longest_lease_ms(hand) * MS);
     if (valid_until == 0 || !all_is_well(hand)) {
         return;
     }
@@ -176,10 +177,22 @@ static void judge_break_notice(struct world *world, const struct hand *hand)
  * later check that the server still has the lock may round the lease up. */
 static void judge_renewal_end(struct world *world, const struct hand *hand)
 {
-    int64_t lease_us = hand->options.expiry_ms * MS;
+    int64_t lease_us = longest_lease_ms(hand) * MS;
     if (lock_safe_until(hand) > most(hand->given_up_at + lease_us, hand->expires_by + SECOND)) {
         find(world, "client %d.%d renews lock%d after dlock_release_after", hand->client->number,
              hand->number, hand->key);
+    }
+}
+
+/* A crashed holder blocks its key for 30 s, or for 60 s where the master has replicas. An adopted
+ * lock may come with a longer lease. */
+static void judge_default_length(struct world *world, const struct hand *hand)
+{
+    const int64_t lease_ms = most(longest_lease_ms(hand), hand->extend_ms);
+    const int64_t lease_us = slewed_most(world, lease_ms * MS * 101 / 100) + SLACK_US;
+    if (hand->asks != ASKS_ADOPTION && lock_asked_until(hand) > world->now + lease_us) {
+        find(world, "client %d.%d names no lease, and has one of over %lld ms",
+             hand->client->number, hand->number, (long long)lease_ms);
     }
 }
 
@@ -190,6 +203,7 @@ void judge_default_lease(struct hand *hand)
         return;
     }
 
+    judge_default_length(world, hand);
     if (hand->given_up_at != 0) {
         judge_renewal_end(world, hand);
     } else if (world->only_breaks) {

@@ -11,6 +11,7 @@
  * unnoticed. The leases that follow are counted, and break the rule only with --strict. */
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/witness.h"
+#include "stress/sim/clients/default_leases.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/faults/slew.h"
 #include "stress/sim/world/world.h"
@@ -59,7 +60,7 @@ void service_note_hand_off(struct world *world, const struct socket *inbox, cons
     bool is_excused = !has_timed_out(inbox) || asks_old_master_unavoidably(world, inbox->client);
     struct hand *hand = is_excused ? hand_of(world, owner) : NULL;
     if (hand != NULL) {
-        int64_t until = world->now + slewed_most(world, hand->options.expiry_ms * MS * 101 / 100);
+        int64_t until = world->now + slewed_most(world, longest_lease_ms(hand) * MS * 101 / 100);
         hand->unavoidable_until = most(hand->unavoidable_until, until);
     }
 }

@@ -5,6 +5,7 @@
  * - A wait ends with at most two scripts a server on average, and they run no INFO.
  * - A step-out does not give up a ticket that an ask would have served. */
 #include "stress/sim/checks/holders.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/clients/hot.h"
@@ -64,7 +65,7 @@ void judge_timeout_result(struct world *world, const struct hand *hand, bool ans
 
     int code = dlock_why(hand->lock)->code;
     bool is_refused = !answer && (code == DLOCK_TIMEOUT || code == DLOCK_BUSY);
-    bool has_lock = answer && !dlock_is_degraded(hand->lock);
+    bool has_lock = answer && !goes_on_without_lock(hand);
     if (has_lock || (is_refused && hand->key == HOT_KEY) || has_met_silence(world, hand)) {
         return;
     }

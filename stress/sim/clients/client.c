@@ -315,6 +315,7 @@ void hand_prepare(struct hand *hand, enum asks asks)
     hand->unavoidable_until = 0;
     hand->unconfirmed_until = 0;
     hand->counted_until = 0;
+    hand->extend_ms = 0;
     hand->claim = (struct claim){0};
     hand->deferred_at = 0;
     hand->is_deferred = false;
@@ -401,6 +402,7 @@ static void hand_extend(struct hand *hand)
         one_in(world, 3) ? 0 : most(draw_expiry_ms(hand->client), 4 * hand->options.margin_ms);
     hand_begin(hand, EXTENDING);
     hand->extended = true;
+    hand->extend_ms = most(hand->extend_ms, expiry_ms);
     tell(world, "client %d.%d: extend by %d", hand->client->number, hand->number, (int)expiry_ms);
     if (hand->client->blocks) {
         hand_told(hand->lock, dlock_extend(hand->lock, expiry_ms), hand);
@@ -437,6 +439,7 @@ static void hand_release_after(struct hand *hand, int64_t delay_ms)
          (int)delay_ms);
     world->counts->delayed_releases++;
     hand->release.delayed_until = world->now + delay_ms * MS;
+    hand->extend_ms = most(hand->extend_ms, delay_ms);
 
     default_renewal_end(hand);
     judge_harm_delay(hand);

@@ -1,5 +1,6 @@
 /* See default_leases.h. The rules for these locks are in checks/renewal.c. */
 #include "stress/sim/clients/default_leases.h"
+#include "stress/sim/checks/confirmation.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/faults/nemesis.h"
 #include "stress/sim/world/kernel.h"
@@ -44,6 +45,12 @@ void default_lease_draw(struct hand *hand)
         hand->options.margin_ms = least(hand->options.margin_ms, DLOCK_DEFAULT_EXPIRY_MS / 4);
         hand->options.max_hold_ms = hand->options.max_hold_ms > 0 ? 3 * DLOCK_DEFAULT_EXPIRY_MS : 0;
     }
+}
+
+int64_t longest_lease_ms(const struct hand *hand)
+{
+    const bool has_reserve = hand->names_no_lease && may_see_replicas(hand->client);
+    return hand->options.expiry_ms + (has_reserve ? RESERVE_MS : 0);
 }
 
 dlock_options call_options(const struct hand *hand)

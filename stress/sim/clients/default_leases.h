@@ -11,6 +11,9 @@ void default_leases_begin(struct world *world, int scale_ms);
  * to make of that, because the judge reads them. */
 void default_lease_draw(struct hand *hand);
 
+/* The lease that the library may store for the hand's acquire and renewals. */
+int64_t longest_lease_ms(const struct hand *hand);
+
 /* What the hand passes to its acquire. */
 dlock_options call_options(const struct hand *hand);
 

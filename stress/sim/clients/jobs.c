@@ -2,6 +2,7 @@
  * a rule finishes it before the release. The judge here sees only what the calls return:
  *
  *   - A job that was recorded as done does not start again, unless the server has lost data.
+ *   - A cluster's master that is about to be replaced records no job.
  *   - A job is not skipped unless a holder has tried to finish it.
  *   - Each holder's attempt is larger than those before it, unless the server has lost data. */
 #include "stress/sim/clients/jobs.h"
@@ -47,18 +48,19 @@ bool job_is_due(const struct hand *hand)
 
 /* ------------------------------------------------------------------------------------ the rules */
 
-/* Only a partition or a crash makes a cluster lose writes. */
+/* Only the one fault of a life makes a cluster or a managed master lose writes. */
 static int epoch_of(const struct world *world)
 {
     bool has_split = world->one_fault.stands && world->cluster.masters[0] != 0;
-    return world->fleet.epoch + has_split;
+    return world->fleet.epoch + (has_split || world->managed.moved_at > 0);
 }
 
 static struct job_call call_begin(const struct hand *hand)
 {
     const struct world *world = hand->client->world;
     bool has_old_master = (world->fleet.stands && world->fleet.old >= 0) ||
-                          world->cluster.is_split || service_has_old_master(world);
+                          world->cluster.is_split || service_has_old_master(world) ||
+                          world->managed.stage == MANAGED_MOVED;
     struct job_call call = {.began_at = world->now,
                             .losses = world->jobs.losses[hand->server % world->factory_count],
                             .epoch = epoch_of(world),
@@ -109,6 +111,18 @@ static void judge_begin(struct hand *hand, struct job *job, const struct job_cal
     }
 }
 
+/* In this stage of a partition, a cluster's replica is certain to take over without the record. */
+static void judge_record(const struct hand *hand, const struct job_call *call)
+{
+    struct world *world = hand->client->world;
+    const struct partition *partition = &world->one_fault.partition;
+    if (call->is_replicated && partition->stage == PARTITION_CUT && hand->server == 0 &&
+        call->began_at > partition->began_at) {
+        find(world, "client %d.%d records job %s of lock%d on a master that is cut off",
+             hand->client->number, hand->number, ids[hand->job], hand->key);
+    }
+}
+
 /* ------------------------------------------------------------------------------------ the calls */
 
 static bool begin(struct hand *hand, struct job *job)
@@ -148,6 +162,7 @@ static bool finish(struct hand *hand, struct job *job)
     if (is_recorded && job->finishes == finishes) {
         call.ended_at = world->now;
         call.is_replicated = loses_no_write(hand->client);
+        judge_record(hand, &call);
         job->finish = call;
         int64_t kept_us = slewed_least(world, remember_ms * MS / 100 * 99);   /* clocks drift */
         job->done_until = call.began_at + kept_us - 2 * MS;

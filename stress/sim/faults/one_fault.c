@@ -11,13 +11,29 @@
 bool one_fault_is_harmless(const struct world *world)
 {
     const int fault = world->one_fault.fault;
-    return world->one_fault.stands && fault >= FAULT_REPLICA_RESTART && !is_lossy_restart(fault);
+    return world->one_fault.stands && fault >= FAULT_REPLICA_RESTART && !is_lossy_restart(fault) &&
+           fault != FAULT_SWITCHOVER;
+}
+
+static bool fits_setup(const struct world *world, int fault)
+{
+    switch (fault) {
+    case FAULT_PARTITION:
+    case FAULT_RESET_PARTITION:
+        return !world->managed.stands;   /* without electors, nothing can tell */
+    case FAULT_SENTINEL_DEATH:
+        return world->fleet.stands;
+    case FAULT_SWITCHOVER:
+        return world->managed.stands;
+    default:
+        return true;
+    }
 }
 
 static bool may_choose(const struct world *world, int fault)
 {
     return world->is_allowed[fault] && is_lossy_restart(fault) == world->restarts.stand &&
-           (fault != FAULT_SENTINEL_DEATH || world->fleet.stands);
+           fits_setup(world, fault);
 }
 
 /* FAULT_COUNT: none is allowed. A fault that replaces the master is three times as likely. */
@@ -26,7 +42,7 @@ static int draw_fault(struct world *world)
     int chosen = FAULT_COUNT;
     int weights = 0;
     for (int fault = FAULT_PARTITION; fault < FAULT_COUNT; fault++) {
-        int weight = fault < FAULT_REPLICA_RESTART ? 3 : 1;
+        int weight = fault < FAULT_REPLICA_RESTART || fault == FAULT_SWITCHOVER ? 3 : 1;
         if (may_choose(world, fault)) {
             weights += weight;
             chosen = pick(world, weights) < weight ? fault : chosen;
@@ -40,6 +56,9 @@ static int64_t draw_length_us(struct world *world, int64_t lease_us)
 {
     if (one_fault_is_harmless(world)) {
         return between(world, SECOND, SECOND + 6 * lease_us);
+    }
+    if (world->managed.stands) {
+        return managed_plan(world);
     }
     return world->restarts.stand ? restart_longest_us(lease_us) : partition_plan(world, lease_us);
 }
@@ -75,15 +94,19 @@ static void replica_stop(struct world *world, int host, int64_t until)
 {
     if (world->fleet.stands) {
         (void)fleet_restart(world, host, until);
-    } else {
+    } else if (world->cluster.stands) {
         (void)cluster_restart(world, host, until);
+    } else {
+        copy_join(&world->managed.copy, until);
     }
 }
 
 static void strike_replica(struct world *world, int64_t until)
 {
     const int host = world->fleet.stands ? (int)between(world, 1, REPLICAS) : cluster_partner(0);
-    struct copy *copy = world->fleet.stands ? &world->fleet.copies[host] : world->cluster.copies;
+    struct copy *copy = world->fleet.stands     ? &world->fleet.copies[host]
+                        : world->cluster.stands ? world->cluster.copies
+                                                : &world->managed.copy;
     switch (world->one_fault.fault) {
     case FAULT_REPLICA_RESTART:
         copy->loads_us = pick(world, until - world->now);
@@ -103,7 +126,7 @@ static void strike_replica(struct world *world, int64_t until)
     }
 }
 
-/* No client needs a sentinel's word while all replicas work, so one of them often dies too. */
+/* No sentinel has to vouch while all replicas work, so one of them often dies too. */
 static void strike_sentinel(struct world *world)
 {
     struct server *server = &world->servers[SENTINEL + pick(world, SENTINELS)];
@@ -140,6 +163,8 @@ static void strike(struct world *world)
     holders_stay(world);
     if (is_lossy_restart(one->fault)) {
         restart_strike(world, one->fault);
+    } else if (!one_fault_is_harmless(world) && world->managed.stands) {
+        managed_strike(world);
     } else if (!one_fault_is_harmless(world)) {
         partition_strike(world);
     } else if (one->fault == FAULT_SENTINEL_DEATH) {
@@ -161,13 +186,16 @@ void one_fault_sees_write(struct world *world)
 int64_t one_fault_next(const struct world *world)
 {
     const struct one_fault *one = &world->one_fault;
-    return one->stands ? least(one->strikes_at, partition_next(world)) : NEVER;
+    const int64_t steps_at = least(partition_next(world), managed_next(world));
+    return one->stands ? least(one->strikes_at, steps_at) : NEVER;
 }
 
 void one_fault_run(struct world *world)
 {
     if (world->now >= world->one_fault.strikes_at) {
         strike(world);
+    } else if (world->managed.stands) {
+        managed_run(world);
     } else {
         partition_run(world);
     }

@@ -1,13 +1,18 @@
-/* Lives with exactly one fault, in a fleet or in the first shard of a cluster. The fault is a
- * partition or a crash that replaces the master, or a harmless event that hits a replica or a
- * sentinel. checks/confirmation.c has the rules for these lives. In the lives of restarts.h, which
- * may have a single server too, the one fault is a restart.
+/* Lives with exactly one fault: in a fleet, in the first shard of a cluster, or behind a plain URL.
+ * The fault is a partition, a crash or a switchover that replaces the master, or a harmless event
+ * that hits a replica or a sentinel. checks/confirmation.c and checks/plain_url.c have the rules
+ * for these lives. In the lives of restarts.h, the one fault is a restart.
  *
  * A host is a node of a cluster, or a host of a fleet, whose sentinels are numbered after them. */
 #ifndef SIM_ONE_FAULT_H
 #define SIM_ONE_FAULT_H
 
 #include "stress/sim/world/types.h"
+
+enum {
+    UNSENT_US = 100000,               /* a crash loses the writes of at most this time */
+    SENTINEL_FAILOVER_US = 31000000   /* with default timers                           */
+};
 
 /* --- one_fault.c */
 
@@ -42,5 +47,17 @@ void partition_apply(struct world *world, struct socket *socket, int host);
 
 /* The sentinels have promoted a replica. Those at the old master's side learn that later. */
 void partition_note_promotion(struct world *world, int64_t known_at);
+
+/* --- managed.c */
+
+void managed_begin(struct world *world);
+void managed_end(struct world *world);
+
+/* Draws the times. Returns the time from the fault to the end of its effects. */
+int64_t managed_plan(struct world *world);
+
+void managed_strike(struct world *world);
+int64_t managed_next(const struct world *world);
+void managed_run(struct world *world);
 
 #endif /* SIM_ONE_FAULT_H */

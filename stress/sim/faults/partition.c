@@ -17,7 +17,6 @@
 
 enum {
     MASTER = 0,              /* the host that is the master at first                        */
-    UNSENT_US = 100000,      /* a crash loses the writes of at most this time               */
     ELECTS_US = 200000,      /* sentinels that have begun a failover do not look back       */
     DOWN_AFTER_US = 5000000, /* in a life without a partition */
     DEMOTES_US = 10000000,   /* after the partition, sentinels reconfigure the old master   */
@@ -59,6 +58,9 @@ static void draw_sides(struct world *world, struct partition *partition)
 static int64_t draw_promotion_us(struct world *world)
 {
     const struct electors *electors = &world->electors;
+    if (world->fleet.stands && is_crash(world) && one_in(world, 3)) {
+        return SENTINEL_FAILOVER_US;
+    }
     if (world->fleet.stands) {
         return between(world, SECOND, one_in(world, 4) ? 30 * SECOND : 5 * SECOND) + ELECTS_US;
     }
@@ -186,6 +188,32 @@ static void replicas_cut(struct world *world)
     }
 }
 
+/* A new process has never seen the replicas that are cut off. */
+static void newcomers_plan(struct world *world)
+{
+    for (int i = 0; i < world->client_count && !is_crash(world); i++) {
+        struct client *client = &world->clients[i];
+        if (one_in(world, world->cluster.is_young ? 2 : 6)) {
+            tell(world, "client %d is to start again", i);
+            client->leaves = true;
+            client->returns_at = world->now + between(world, MS, 2 * SECOND);
+            client->waits_until = least(client->waits_until, world->now);
+        }
+    }
+}
+
+/* Some jobs end before the electors can miss the master. */
+static void jobs_hurry(struct world *world)
+{
+    for (int i = 0; i < world->client_count * HANDS; i++) {
+        struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
+        if (hand->doing == HOLDING && hand->job_stage == JOB_BEGUN && !one_in(world, 4)) {
+            hand->acts_at = hand->leave_at = world->now + pick(world, SECOND);
+            hand->client->waits_until = least(hand->client->waits_until, hand->acts_at);
+        }
+    }
+}
+
 void partition_strike(struct world *world)
 {
     struct partition *partition = &world->one_fault.partition;
@@ -193,6 +221,8 @@ void partition_strike(struct world *world)
     partition->began_at = world->now + (is_crash(world) ? pick(world, UNSENT_US) : 0);
     partition->heals_at = partition->began_at + partition->length_us;
     replicas_cut(world);
+    newcomers_plan(world);
+    jobs_hurry(world);
     hinder(world, ALL, ALL, partition->heals_at + SECOND);
 }
 

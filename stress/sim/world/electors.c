@@ -8,16 +8,31 @@
 #include "stress/sim/world/server.h"
 #include "stress/sim/world/world.h"
 
-enum { QUORUM = 2, SENTINEL_PORT = 26379, DEFAULT_NODE_TIMEOUT_US = 15000000 };
+enum {
+    QUORUM = 2,
+    SENTINEL_PORT = 26379,
+    SHORT_NODE_TIMEOUT_US = 2000000,
+    DEFAULT_NODE_TIMEOUT_US = 15000000
+};
+
+static int64_t draw_node_timeout_us(struct world *world)
+{
+    if (world->one_fault.stands && one_in(world, 4)) {
+        return SHORT_NODE_TIMEOUT_US;
+    }
+    return one_in(world, 2) ? DEFAULT_NODE_TIMEOUT_US
+                            : between(world, SHORT_NODE_TIMEOUT_US, DEFAULT_NODE_TIMEOUT_US);
+}
 
 void electors_begin(struct world *world)
 {
     struct electors *electors = &world->electors;
     *electors = (struct electors){.period_us = SECOND};
     if (world->cluster.stands) {
-        int64_t timeout_us = one_in(world, 2) ? DEFAULT_NODE_TIMEOUT_US
-                                              : between(world, 2 * SECOND, DEFAULT_NODE_TIMEOUT_US);
+        int64_t timeout_us = draw_node_timeout_us(world);
         bool is_large = one_in(world, 4);   /* a ping at random then rarely reaches a node */
+        tell(world, "the node timeout is %lld ms%s", (long long)(timeout_us / MS),
+             world->cluster.is_young ? ", and the cluster is young" : "");
         electors->node_timeout_us = timeout_us;
         electors->period_us = least(timeout_us / 2, is_large ? NEVER : (NODES - 1) * SECOND);
     }
@@ -185,6 +200,16 @@ static bool has_majority(const struct world *world, int node)
     return !is_cut_off && !electors_are_lost(world, node);
 }
 
+/* CLUSTER SLOTS omits a replica until its pings have shown an offset. A partition keeps it so. */
+static bool is_young(const struct world *world)
+{
+    const struct partition *partition = &world->one_fault.partition;
+    const bool may_be_cut = world->one_fault.fault == FAULT_PARTITION ||
+                            world->one_fault.fault == FAULT_RESET_PARTITION;
+    return world->cluster.is_young && may_be_cut &&
+           (partition->stage == PARTITION_NONE || world->now < partition->heals_at);
+}
+
 static struct model_link link_of(const struct world *world, const struct socket *socket, int to)
 {
     const struct server *server = &world->servers[socket->server];
@@ -199,6 +224,7 @@ static struct model_link link_of(const struct world *world, const struct socket 
                                .pong_received_ms = server_clock(server, pulse->heard_at) / MS,
                                .suspected = is_suspected,
                                .failed = is_suspected && has_majority(world, socket->host),
+                               .is_young = is_young(world),
                                .disconnected = is_reset || (is_dead && !node->silent)};
 }
 

@@ -69,7 +69,8 @@ struct part {
 };
 struct part lock_part(const struct hand *hand, int server);
 
-/* Until when is the lock ours, in true time? 0: it is not. */
+/* Until when is the lock ours, in true time? 0: it is not. A grant that fail_open has accepted
+ * without confirmation counts, because it must still exclude the other clients of its master. */
 int64_t lock_valid_until(const struct hand *hand);
 
 /* The same plus its margin: no other client may get the lock before. */
@@ -97,6 +98,7 @@ struct order {
     bool has_ticket;
     bool skips_info;                              /* a release after a step-out                */
     bool seeks_mark;                              /* of a young server                         */
+    bool counts_replicas;                         /* by the script of a plain URL              */
     bool checks_age;                              /* it grants nothing on a young server       */
     bool has_claim;                               /* a release of a lock that may be put back  */
     bool expires;                                 /* a release by an extend to 0 ms            */

@@ -14,6 +14,9 @@ int replicas_of(struct world *world, int server, struct copy *found[REPLICAS])
     if (world->cluster.stands && server < SHARDS) {
         found[count++] = &world->cluster.copies[server];
     }
+    if (world->managed.stands && server == 0) {
+        found[count++] = &world->managed.copy;
+    }
     for (int i = 0; i < HOSTS && world->fleet.stands && server == 0; i++) {
         if (i != world->fleet.master && count < REPLICAS) {
             found[count++] = &world->fleet.copies[i];
@@ -132,7 +135,8 @@ bool replicas_end_wait(struct world *world, struct server *server, struct socket
         socket->waits_until = world->now + word_number(request, 2) * MS;
     }
 
-    int count = count_copies(world, server, socket->waits_since);
+    int count = world->service.stands ? service_confirming(world, server)
+                                      : count_copies(world, server, socket->waits_since);
     model_switches(server->model)->replicas = count;
     if (count < word_number(request, 1) && world->now < socket->waits_until) {
         return false;

@@ -1,4 +1,4 @@
-/* The replicas of a fleet and of a cluster's shards: what they have, and what WAIT and INFO say. */
+/* The replicas of each master: what they have, and what WAIT and INFO say. */
 #ifndef SIM_REPLICAS_H
 #define SIM_REPLICAS_H
 

@@ -33,6 +33,12 @@ static int replicas_listed(const struct world *world, const struct server *serve
     return service->replicas - missing;
 }
 
+int service_confirming(const struct world *world, const struct server *server)
+{
+    return server->number == OLD_MASTER ? world->service.keeps_replica
+                                        : replicas_listed(world, server);
+}
+
 void service_show(const struct world *world, struct server *server)
 {
     struct model_switches *switches = model_switches(server->model);

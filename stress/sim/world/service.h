@@ -49,6 +49,9 @@ void service_run(struct world *world);
 void service_move(struct world *world);
 bool service_has_old_master(const struct world *world);
 
+/* How many replicas confirm a write on this server? */
+int service_confirming(const struct world *world, const struct server *server);
+
 /* Sets what INFO says on this server. */
 void service_show(const struct world *world, struct server *server);
 

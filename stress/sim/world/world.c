@@ -159,12 +159,20 @@ static void draw_hot_setup(struct world *world)
     world->writers = world->permits == DLOCK_SHARED ? 2 : 12;
 }
 
-/* A fleet for odd seeds, and else a cluster. A third of each have shared locks. */
+/* A plain URL for every fifth seed, a fleet for the other odd ones, and else a cluster. A third of
+ * each have shared locks. */
 static void draw_one_fault_setup(struct world *world)
 {
-    draw_setup(world, world->seed % 2 == 1 ? KIND_SENTINELS : KIND_CLUSTER);
+    const enum kind with_electors = world->seed % 2 == 1 ? KIND_SENTINELS : KIND_CLUSTER;
+    world->managed.stands = world->seed % 5 == 0;
+    draw_setup(world, world->managed.stands ? KIND_PLAIN : with_electors);
+    if (world->managed.stands) {
+        world->factory_count = world->server_count = 1;
+    }
+
     if (world->cluster.stands) {
         world->machine_count = OLD_MASTER + 1;
+        world->cluster.is_young = one_in(world, 4);
     } else if (one_in(world, 3)) {
         draw_permits(world);
     }
@@ -231,6 +239,7 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
 
     world->hot = (struct hot){.stands = kind == KIND_HOT};
     world->one_fault = (struct one_fault){.stands = kind == KIND_ONE_FAULT};
+    world->managed = (struct managed){0};
     world->restarts = (struct restarts){.stand = kind == KIND_RESTARTS, .crashes_at = NEVER};
     if (world->hot.stands) {
         draw_hot_setup(world);
@@ -276,6 +285,8 @@ void life_begin(struct world *world, uint64_t seed, enum kind kind)
         quorum_begin(world, scale_ms);
     } else if (world->service.stands) {
         service_begin(world);
+    } else if (world->managed.stands) {
+        managed_begin(world);
     }
     memset(world->clients, 0, sizeof world->clients);
     for (int i = 0; i < world->client_count; i++) {
@@ -302,6 +313,7 @@ void life_end(struct world *world)
     }
     fleet_end(world);
     cluster_end(world);
+    managed_end(world);
     restarts_end(world);
     world->counts->simulated_us += (uint64_t)world->now;
 }

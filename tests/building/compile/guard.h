@@ -157,7 +157,7 @@ static int guard_locks()
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     wrong += bind(listener, at, size) != 0 || listen(listener, 1) != 0;
     wrong += getsockname(listener, at, &size) != 0;
-    (void)snprintf(url, sizeof url, "redis://127.0.0.1:%d", ntohs(address.sin_port));
+    (void)snprintf(url, sizeof url, "redis://127.0.0.1:%d?replicas=0", ntohs(address.sin_port));
     if (fork() == 0) {
         serve(listener);
         _exit(0);

@@ -33,9 +33,9 @@ END
 sed -n '/^```c$/,/^```$/{/^```$/q; /^```/!p;}' README.md |
     sed 's/"redis:[^"]*"/getenv("DLOCK_URL")/; s/wait_ms = [0-9]*/wait_ms = DLOCK_FOREVER/
         s/puts(".*")/work(\&lock)/; s/^#include <stdio.h>/&\n#include "work.h"/' >"$work/default.c"
-sed 's/DLOCK_FOREVER/&, .expiry_ms = 600000, .auto_renew = true/' "$work/default.c" >"$work/long.c"
+sed 's/DLOCK_FOREVER/&, .expiry_ms = 30000, .auto_renew = true/' "$work/default.c" >"$work/named.c"
 compiles "the README's program" "$work/default.c"
-compiles 'the same with a long lease' "$work/long.c"
+compiles 'the same with a named lease' "$work/named.c"
 
 # ----------------------------------------------------------------------------------------- scenes
 
@@ -88,9 +88,19 @@ serve "sentinel monitor main 127.0.0.1 ${master##*:} 1" --sentinel
 until_true 60 replies "$url" slaves=1 info sentinel
 sentinel="redis+sentinel://${url#redis://}/main"
 open failover "$sentinel"
-open long-lease "$sentinel?prefix=long:" long
+open named "$sentinel?prefix=named:" named
 halt "$master" KILL
 enter failover rival "$sentinel"
+enter named rival "$sentinel?prefix=named:"
+
+# A link stands for a service's address. It leads nowhere until the sentinel's failover is over.
+serve_pair
+ln -s "$(home_of "$master")/socket" "$work/service"
+open address "unix://$work/service"
+until_true 60 eval '[ "$(ask "$replica" pttl $key)" -gt 30000 ]'
+sleep 1   # for the reply to WAIT
+halt "$master" KILL
+heir=$replica
 
 open_on_server work
 enter work rival "$url"
@@ -178,10 +188,14 @@ until_true 60 eval '[ $(($(date +%s) - work_began)) -gt 32 ]'
 check 'long work: the holder keeps its lock beyond 30 s' \
     eval '[ ! -e "$work/work/rival" ] && has_kept work && rival_follows work'
 
-check 'a failover: the new master grants the lock' rival_follows failover
-check 'a failover: the holder has lost its lock before that' \
-    eval 'has_lost failover && ! holder_said failover "beside the rival"'
-check 'a failover: a longer lease keeps the lock' has_kept long-lease
+check 'a failover: a lease of 30 s is lost' \
+    eval 'rival_follows named && has_lost named && ! holder_said named "beside the rival"'
+check 'a failover: the holder keeps its lock' \
+    eval '[ ! -e "$work/failover/rival" ] && has_kept failover && rival_follows failover'
+
+ask "$heir" replicaof no one >/dev/null
+ln -sf "$(home_of "$heir")/socket" "$work/service"
+check 'a plain URL: the holder keeps its lock through a failover' has_kept address
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

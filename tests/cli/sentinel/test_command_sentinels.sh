@@ -35,8 +35,11 @@ reaches_all() { is "$(grep -c '^ok  *sentinel ' "$out")" "$1" && ! finds warning
 doctor "$one,$two,$three"
 check 'all are listed: no warning' reaches_all 3
 
-check 'the default down-after-milliseconds: a warning, with a lease that survives' \
-    finds warning 'failover  *down-after-milliseconds is 30000, .* lease of 80 s'
+check 'the default down-after-milliseconds: the default lease is enough' not finds warning failover
+ask "$one" sentinel set m down-after-milliseconds 40000 >/dev/null
+doctor "$one,$two,$three"
+check 'a longer down-after-milliseconds: a warning, with a lease that survives' \
+    finds warning 'failover  *down-after-milliseconds is 40000, .* lease of 100 s'
 
 doctor "$one"
 check 'one is listed: a warning' reaches 1 3
@@ -48,7 +51,7 @@ check 'the warning does not raise the status' is "$status" "$slow"
 ask "$two" sentinel set m down-after-milliseconds 5000 >/dev/null
 doctor "$one,$two"
 check 'two are listed: one warning' eval 'reaches 2 3 && is "$(grep -c "URL reaches" "$out")" 1'
-check 'the slowest sentinel counts' finds warning 'failover .* is 30000,'
+check 'the slowest sentinel counts' finds warning 'failover .* is 40000,'
 
 ask "$one" sentinel set m down-after-milliseconds 5000 >/dev/null
 doctor "$one,localhost:${one##*:},$two"

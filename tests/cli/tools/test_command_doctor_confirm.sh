@@ -1,6 +1,6 @@
 #!/bin/sh
-# Under Sentinel and in a cluster, locks wait for the replicas. doctor says whether that works, what
-# it costs, and whether the replica that Sentinel will choose accepts the user.
+# Locks wait for the replicas. doctor says whether that works, what it costs, and whether the
+# replica that Sentinel will choose accepts the user.
 #
 #     sh tests/cli/tools/test_command_doctor_confirm.sh build/debug/dlock
 #
@@ -116,9 +116,68 @@ doctor_rewriting WAIT GONE
 check 'a server lacks WAIT: a warning, and no right is blamed' \
     eval 'warns "replicas .*WAIT fails" && ! says +wait'
 doctor_rewriting ,lag= ,any=
-check "INFO hides a replica's lag: no lock waits" warns 'replicas .*INFO does not show the state'
+check "INFO hides a replica's lag: locks still wait" finds ok replicas
 doctor_rewriting slave0: other0:
 check 'INFO has no line for a replica: locks still wait' finds ok replicas
+
+# --- a plain URL
+
+target="redis://locker:password@${master#redis://}?db=0" && doctor
+check 'a plain URL: locks wait, and the status stays' \
+    eval 'finds ok "replicas .*each lock waits" && keeps_status_0'
+check 'a plain URL: the cost is measured' finds '[a-z]*' 'replica cost'
+check 'a plain URL: only a master that is cut off is a risk' \
+    eval 'finds warning "min replicas .*cut off" && ! says "failover can lose"'
+doctor replicas=0
+check 'a plain URL with replicas=0: a warning' warns 'replicas .*newest locks, because replicas=0'
+doctor 'replicas=1&replicas_timeout_ms=30000'
+check 'a plain URL with replicas=1: the default is better' \
+    finds warning 'replicas .*while one is down; without'
+
+allow "$master" locker -wait && doctor
+check 'a plain URL, no WAIT: a warning names the right' \
+    eval 'warns "replicas .*may not wait for them: allow" && ! says "every right that a lock needs"'
+allow "$master" locker +wait -info && doctor
+check 'a plain URL, no INFO: no lock waits' warns 'info .*+info.*no lock waits'
+allow "$master" locker +info
+
+# doctor_behind OLD NEW: the tunnel stands for a proxy.
+doctor_behind() {
+    rewrite "$master" "$@" && target="redis://locker:password@$rewritten?db=0" && doctor
+}
+doctor_behind '\\nWAIT' '\\nGONE'
+check 'a proxy lacks WAIT: a warning' warns 'replicas .*WAIT fails on this server or its proxy,'
+doctor_behind '\\nINFO' '\\nGONE'
+check 'a proxy lacks only INFO: locks wait' \
+    eval 'finds ok "replicas .*each lock waits" && ! says "no lock waits"'
+doctor_behind 'pcall\\(.INFO' 'pcall(\\x27GONE'
+check 'a script cannot call INFO: a warning' warns 'replicas .*no script can count them,'
+
+# Kvrocks rejects WAIT 0, and its lines have no state.
+doctor_behind '(?<=WAIT\\r\\n.1\\r\\n)0' x
+check 'a server rejects WAIT 0: locks wait, and the cost is measured' \
+    eval 'finds ok replicas && finds "[a-z]*" "replica cost"'
+doctor_behind ,state= ,other=
+check 'a line has no state: locks wait, and the cost is measured' \
+    eval 'finds ok replicas && finds "[a-z]*" "replica cost" && ! says "not synchronized"'
+through "$one,$two,$three"
+
+# --- the lease and the timers
+
+for sentinel in "$one" "$two" "$three"; do
+    ask "$sentinel" sentinel set m down-after-milliseconds 30000 >/dev/null
+done
+doctor
+check "Sentinel's default timer: the default lease is enough" not finds warning failover
+doctor replicas=0
+check 'replicas=0 has the short lease, so it needs a longer one' \
+    eval 'finds warning "failover .*lease of 80 s" && says auto_renew'
+allow "$master" locker -wait && doctor
+check 'so does a user who may not wait' finds warning 'failover .*lease of 80 s'
+allow "$master" locker +wait
+for sentinel in "$one" "$two" "$three"; do
+    ask "$sentinel" sentinel set m down-after-milliseconds 5000 >/dev/null
+done
 
 # --- the sentinels
 
@@ -179,6 +238,12 @@ doctor replicas_timeout_ms=20
 check 'a replica beyond replicas_timeout_ms: it counts as missing' \
     finds warning 'replica cost .* within 20 ms'
 check 'one sentinel: a warning' finds warning 'replicas .*the only sentinel'
+
+target="redis://locker:password@${master#redis://}?db=0" && doctor
+for _ in 1 2 3 4 5; do names_distant || doctor; done
+check 'a plain URL: names a distant replica, its cost, and the way out' \
+    eval 'names_distant && warns "replica cost each .* waits [0-9]* ms .* with ?replicas=0"'
+through "$sentinel"
 
 ask "$distant" replicaof 127.0.0.1 "${master##*:}" >/dev/null
 until_true 60 eval 'replies "$distant" link_status:up info replication && has_online 2'
@@ -277,7 +342,7 @@ check 'a cluster hides its pongs: the warning names the partition' \
 
 target="redis://locker:password@${master#redis://}?db=0" && doctor
 check 'a plain URL for a cluster: the warning names the other scheme' \
-    warns 'replicas .*partition.*write redis+cluster://,'
+    warns 'replicas .*waits for them, but .*partition.*other masters: write'
 
 echo "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]

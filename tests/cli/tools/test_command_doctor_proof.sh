@@ -30,8 +30,9 @@ doctor() {
     case $target in *\?*) joint='&' ;; *) joint='?' ;; esac
     run 120 "$dlock" doctor -u "$target$joint$patience" "$@"
 }
-# On a loaded machine the warning that a lock is slow is correct.
-keeps_status_0() { is "$status" "$(grep -c -m 1 '^warning  *lock .*and released' "$out")"; }
+# On a loaded machine the warnings that a lock or a replica is slow are correct.
+is_slow() { grep -qE '^warning +(lock .*and released|replica cost each)' "$out"; }
+keeps_status_0() { is "$status" 0 || { is "$status" 1 && is_slow; }; }
 # user SERVER RULE...: has the documented rights, and then these rules.
 user() {
     server=$1
@@ -179,7 +180,7 @@ sets() { ask "$replica" config set "$@" >/dev/null; }
 
 doctor "$master"
 check 'a sound replica: all works' \
-    eval 'on_replica ok eviction && says "$all_yes" && is "$status" 1'
+    eval 'on_replica ok eviction && says "$all_yes" && keeps_status_0'
 check 'a plain URL: no partition is named' not says partition
 
 sets maxmemory 1gb maxmemory-policy allkeys-lru appendonly no
@@ -191,7 +192,7 @@ doctor "$master" --json
 check 'JSON names that replica' grep -q "\"eviction\", .*\"server\": \"${replica#redis://}\"" "$out"
 sets replica-priority 0
 doctor "$master"
-check 'a replica that is never promoted may evict' eval 'says "$all_yes" && is "$status" 1'
+check 'a replica that is never promoted may evict' eval 'says "$all_yes" && keeps_status_0'
 sets replica-priority 100 maxmemory 1 maxmemory-policy noeviction
 doctor "$master"
 check 'a full replica: locks work until a failover' says 'exclusion: until a failover'
@@ -207,11 +208,12 @@ info_without() {
         >"$work/rules"
 }
 front "$master"
-for part in '^slave0:.*' 'ip=[0-9.]*,port=[0-9]*,'; do
-    info_without "$part" && doctor "$front"
-    check "INFO hides $part: locks work on the master" \
-        eval 'finds warning "works here *$only_master," && is "$status" 1'
-done
+info_without '^slave0:.*' && doctor "$front"
+check "INFO hides a replica's line: locks work on the master" \
+    eval 'finds warning "works here *$only_master," && keeps_status_0'
+info_without 'ip=[0-9.]*,port=[0-9]*,' && doctor "$front"
+check "INFO hides a replica's address: locks work on the master" \
+    eval 'finds warning "works here *$only_master," && is "$status" 1'
 info_without '^connected_slaves:.*\|^slave0:.*' && doctor "$front"
 check 'INFO hides all replicas: exclusion on the master' says 'exclusion: on the master, fence: yes'
 
@@ -223,20 +225,20 @@ check "a replica's own replica: not checked" says "$only_master"
 halt "$url" KILL
 until_true 60 replies "$replica" connected_slaves:0 info replication
 
-user "$master" +info
+user "$master" +info +wait
 doctor "$locker" orders:
 check "a plain URL, the replica's address refuses the user: not checked" \
     eval 'on_replica warning rights "not checked" && says "$only_master" && is "$status" 1'
-user "$replica" +info
+user "$replica" +info +wait
 doctor "$locker" orders:
 check 'a replica has the same user: its rights are ok' \
     eval 'on_replica ok rights && says "exclusion: yes" && is "$status" 1'
 for rules in -del -eval 'resetkeys ~orders:*'; do
-    user "$replica" +info "$rules"
+    user "$replica" +info +wait "$rules"
     doctor "$locker" orders:
     check "a replica's user has $rules: a problem" on_replica problem rights
 done
-user "$replica" +info resetchannels
+user "$replica" +info +wait resetchannels
 doctor "$locker" orders:
 check "a replica's user has no channels: the queue ends with a failover" \
     eval 'says "fence: yes, queue: until a failover" && is "$status" 1'

@@ -258,7 +258,7 @@ TEST(the_nth_allocation_fails)
             assert_int_equal(watch.spilled, 0);
             assert_int_equal(world->open_sockets, 0);
             assert_int_equal(world->open_wakes, 0);
-            assert_true(opened || n == 1);
+            assert_true(opened || n <= 2);   /* the factory, and its acks */
             assert_true(world->most_spins < 50);
             if (!on) {
                 world_sleep(world, 10);
@@ -424,30 +424,33 @@ TEST(whatever_a_server_sends_memory_is_bounded)
 static int given_back;
 static int given_back_with_secrets;
 
-static void *plain_alloc(size_t size, void *user)
+/* The size of a block is stored ahead of it. */
+static void *sized_alloc(size_t size, void *user)
 {
     (void)user;
-    return malloc(size);
+    long double *head = (long double *)malloc(sizeof *head + size);
+    memcpy(head, &size, sizeof size);
+    return head + 1;
 }
 
 static void searching_free(void *block, void *user)
 {
+    (void)user;
+    long double *head = (long double *)block - 1;
+    size_t size;
+    memcpy(&size, head, sizeof size);
     given_back++;
-    given_back_with_secrets += has_secret((const char *)block, *(size_t *)user);
-    free(block);
+    given_back_with_secrets += has_secret((const char *)block, size);
+    free(head);
 }
 
 TEST(memory_given_back_holds_no_secret)
 {
     static const char *const ends[] = {"released", "held", "owed", "unanswered", "refused"};
-    static size_t size = sizeof(dlock_factory);
     for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
         struct world *world = world_begin();
-        dlock_config config = {.username = "me",
-                               .password = secret,
-                               .alloc = plain_alloc,
-                               .free = searching_free,
-                               .user = &size};
+        dlock_config config = {
+            .username = "me", .password = secret, .alloc = sized_alloc, .free = searching_free};
         dlock_factory *factory;
         dlock_lock lock = DLOCK_INIT;
         world->user = "me";
@@ -455,9 +458,9 @@ TEST(memory_given_back_holds_no_secret)
         given_back = 0;
         watch_begin(0, false);
         factory = world_open(world, &config);
-        assert_true(has_secret((const char *)factory, size));
+        assert_true(has_secret((const char *)factory, sizeof *factory));
         if (i == 3) {
-            world_fault(world, FAULT_DROP_REPLY, DLOCKI_COMMAND_ASK);
+            world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_ASK);
         }
         (void)dlock_acquire(factory, &lock, "k", NULL);
         if (i == 2) {
@@ -468,7 +471,7 @@ TEST(memory_given_back_holds_no_secret)
         }
         dlock_close(factory);
         (void)watch_end();
-        assert_int_equal(given_back, 1);
+        assert_int_equal(given_back, 2);
         assert_int_equal(given_back_with_secrets, 0);
         assert_int_equal(watch.spilled, 0);
         if (i == 1 || i == 2) { /* the close cannot write to a handle, which may be gone */

@@ -15,10 +15,12 @@ TEST(a_silent_server_is_unreachable_and_undone_behind_the_command)
     struct world *world = world_begin();
     dlock_factory *factory = world_open(world, NULL);
     dlock_lock lock = DLOCK_INIT;
-    world_fault(world, FAULT_DROP_REPLY, DLOCKI_COMMAND_ASK);
+    world_fault(world, FAULT_MUTE, DLOCKI_COMMAND_ASK);
     assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_UNREACHABLE);
     assert_int_equal(world->now - WORLD_START, 1000);
-    assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 1);
+
+    /* The count of the replicas is unanswered too, so a short undo goes ahead of the whole one. */
+    assert_int_equal(world_seen(world, DLOCKI_COMMAND_RELEASE), 2);
     assert_int_equal(world_nth(world, DLOCKI_COMMAND_RELEASE, 0)->result, 1);
     assert_int_equal(world_nth(world, DLOCKI_COMMAND_RELEASE, 0)->socket, 1);
     assert_string_equal(world_holder(world, "k"), "");

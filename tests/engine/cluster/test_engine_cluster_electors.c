@@ -1,7 +1,7 @@
 /* With no option, a lock counts if the replica confirms it, or other masters are in touch. */
 #include "tests/engine/cluster/cluster.h"
 
-enum { WAIT = DLOCKI_COMMAND_WAIT, CENSUS = DLOCKI_COMMAND_ROLE };
+enum { WAIT = DLOCKI_COMMAND_WAIT, INFO = DLOCKI_COMMAND_ROLE };
 
 /* What HOME has heard from another master. */
 enum contact { PONGS, IS_QUIET, OWES_PONG, IS_AWAY, IS_CUT_OFF };
@@ -68,7 +68,7 @@ TEST(a_replica_that_confirms_needs_no_other_master)
     expect(true);
     assert_int_equal(pair_ms(factory, "k"), 2 * TRIP);
     assert_int_equal(several_seen(HOME, WAIT), 2);
-    assert_int_equal(several_seen(HOME, CENSUS), 1);
+    assert_int_equal(several_seen(HOME, INFO), 1);
     assert_int_equal(several_seen(HOME, REQUEST_NODES), 0);
     servers_end();
 }
@@ -162,7 +162,7 @@ TEST(only_a_renewal_counts_in_part)
 
 /* The other masters reply before ours learns that they have replaced it. They cannot have done so
  * if no node has been silent for the node timeout. */
-TEST(no_word_counts_just_after_a_partition_has_healed)
+TEST(no_vouching_counts_just_after_a_partition_has_healed)
 {
     static const struct {
         enum contact masters, replica;
@@ -205,15 +205,15 @@ TEST(masters_that_cannot_be_asked_cost_no_lock)
     for (size_t i = 0; i < COUNT(replies); i++) {
         (void)begin(NULL, OWES_PONG, OWES_PONG);
         silence_the_replica();
-        several_answer(HOME, REQUEST_NODES, replies[i]);
+        several_answer(HOME, REQUEST_NODES, replies[i])->times = 0;
         expect(true);
         servers_end();
     }
 }
 
-TEST(a_passing_error_is_no_word)
+TEST(a_passing_error_is_no_vouching)
 {
-    static const int kinds[] = {REQUEST_NODES, DLOCKI_COMMAND_QUERY, CENSUS};
+    static const int kinds[] = {REQUEST_NODES, DLOCKI_COMMAND_QUERY, INFO};
     for (size_t i = 0; i < COUNT(kinds); i++) {
         (void)begin(NULL, OWES_PONG, OWES_PONG);
         silence_the_replica();
@@ -239,14 +239,134 @@ TEST(the_list_of_a_large_cluster_may_be_long)
     servers_end();
 }
 
-TEST(a_plain_url_and_replicas_0_send_no_further_command)
+TEST(replicas_0_sends_no_further_command)
 {
-    static const char *const urls[] = {"redis://s0", "redis+cluster://s0?replicas=0"};
+    (void)begin("redis+cluster://s0?replicas=0", OWES_PONG, OWES_PONG);
+    silence_the_replica();
+    expect(true);
+    assert_int_equal(seen_count(WAIT) + seen_count(INFO), 0);
+    servers_end();
+}
+
+TEST(a_plain_url_of_one_node_waits_for_its_replica_and_asks_no_master)
+{
+    static const char *const urls[] = {"redis://s1", "redis://s0"};
     for (size_t i = 0; i < COUNT(urls); i++) {
         (void)begin(urls[i], OWES_PONG, OWES_PONG);
+        expect(true);
+        assert_int_equal(several_seen(HOME, WAIT), 1);
+
         silence_the_replica();
         expect(true);
-        assert_int_equal(seen_count(WAIT) + seen_count(CENSUS), 0);
+        assert_int_equal(seen_count(REQUEST_NODES), 0);
+        servers_end();
+    }
+}
+
+/* HOME has not noticed the partition yet, and SEED has replied before it. */
+TEST(half_of_the_masters_must_have_replied_to_the_client_since_the_miss)
+{
+    enum { REFUSE, ARE_SILENT, ONE_REPLIES, SCENES };
+    for (int scene = 0; scene < SCENES; scene++) {
+        dlock_factory *factory = begin(NULL, PONGS, PONGS);
+        works_again(factory, "b");
+        expect(true);
+
+        silence_the_replica();
+        (scene == REFUSE ? several_kill : several_stop)(SEED);
+        if (scene != ONE_REPLIES) {
+            (scene == REFUSE ? several_kill : several_stop)(TARGET);
+        }
+        expect(scene == ONE_REPLIES);
+        servers_end();
+    }
+}
+
+/* The map of a new cluster lacks the replicas, and a partition has reset this one's connection. */
+TEST(a_young_master_with_a_backlog_counts_as_having_a_replica)
+{
+    static const struct {
+        bool has_backlog;
+        int64_t offset;
+        bool counts;
+    } rows[] = {{true, 140, false}, {false, 140, true}, {true, 900000, true}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        (void)begin(NULL, OWES_PONG, OWES_PONG);
+        cluster.nodes[HEIR].master = &cluster.nodes[SEED];
+        replication = (struct model_replication){NULL, 0, rows[i].offset};
+        world_switches(on(HOME))->had_replicas = rows[i].has_backlog;
+        silence_the_replica();
+        expect(rows[i].counts);
+        servers_end();
+    }
+}
+
+static int64_t ping_at;
+
+static void stalled_bus_run(struct world *world)
+{
+    const int viewed = world->viewed;
+    const int64_t offset_ms = server_now_us(on(HOME)) / 1000 - world->now;
+    for (int i = 0; i < world->server_count; i++) {
+        links[i].pong_received_ms = last_pong_at + offset_ms;
+        links[i].ping_sent_ms = world->now >= ping_at ? ping_at + offset_ms : 0;
+    }
+    on(viewed);
+}
+
+/* A master that stalls sends its ping late, which says nothing about the node timeout. */
+TEST(a_stall_does_not_add_to_the_patience_of_the_masters)
+{
+    enum { QUIET_MS = 2800 };
+    for (int64_t stall_ms = 0; stall_ms <= 800; stall_ms += 800) {
+        (void)begin(NULL, PONGS, PONGS);
+        expect(true);
+        last_pong_at = the_world.now + stall_ms - QUIET_MS;
+        ping_at = the_world.now + stall_ms + 2 * TRIP;
+        the_world.judge = stalled_bus_run;
+        silence_the_replica();
+        if (stall_ms > 0) {
+            several_fault(HOME, FAULT_STOP, DLOCKI_COMMAND_QUERY)->delay_ms = stall_ms;
+        }
+
+        struct call *call = ask_for(0, &(dlock_options){.expiry_ms = 2000});
+        assert_int_equal(within(stall_ms + SETTLE, call), stall_ms == 0);
+        servers_end();
+    }
+}
+
+TEST(a_lock_with_fail_open_is_degraded_until_a_renewal_counts_in_full)
+{
+    (void)begin(NULL, PONGS, PONGS);
+    last_pong_at = the_world.now - 500;
+    is_partitioned = false;
+    the_world.judge = slow_bus_run;
+    silence_the_replica();
+    struct call *call =
+        ask_for(0, &(dlock_options){.expiry_ms = 4000, .auto_renew = true, .fail_open = true});
+    assert_succeeds(500 + 2 * SETTLE, call);
+    assert_string_equal(world_holder(on(HOME), "k"), dlock_owner(&call->lock));
+
+    while (the_world.now < last_pong_at + 4000) {
+        assert_true(dlock_is_degraded(&call->lock));
+        run(SETTLE);
+    }
+    run(PING_MS);
+    assert_true(dlock_is_acquired(&call->lock) && !dlock_is_degraded(&call->lock));
+    servers_end();
+}
+
+TEST(the_first_grant_has_a_reserve_that_counts_if_the_replica_has_it)
+{
+    for (int confirms = 0; confirms < 2; confirms++) {
+        (void)begin(NULL, PONGS, PONGS);
+        world_switches(on(HOME))->replicas = confirms;
+        struct call *call = ask_for(0, &(dlock_options){0});
+        assert_succeeds(BOUND, call);
+        assert_int_equal(seen_last(ASK)->expiry_ms, 60000);
+
+        const int64_t valid_ms = confirms ? 54000 : 27000;
+        assert_in_range(dlock_remaining_ms(&call->lock), valid_ms - PAUSE, valid_ms);
         servers_end();
     }
 }

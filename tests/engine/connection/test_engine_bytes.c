@@ -109,10 +109,11 @@ TEST(a_reply_too_many_is_protocol)
         struct world *world = world_begin();
         dlock_factory *factory = world_open(world, NULL);
         dlock_lock lock = DLOCK_INIT;
+        works_again(factory, "k");   /* so no further command follows the ask */
         world_fault(world, FAULT_MORE, DLOCKI_COMMAND_ASK)->text = texts[i];
         assert_no(dlock_acquire(factory, &lock, "k", &no_wait), &lock, DLOCK_PROTOCOL);
         works_again(factory, "k");
-        assert_int_equal(world_nth(world, DLOCKI_COMMAND_RELEASE, 0)->result, 1);
+        assert_int_equal(world_nth(world, DLOCKI_COMMAND_RELEASE, 1)->result, 1);
         world_fault(world, FAULT_MORE, DLOCKI_COMMAND_EXTEND)->text = texts[i];
         assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
         assert_no(dlock_extend(&lock, 0), &lock, DLOCK_PROTOCOL);
@@ -121,6 +122,20 @@ TEST(a_reply_too_many_is_protocol)
         works_again(factory, "k");
         world_close_clean(world, factory);
     }
+}
+
+/* The surplus passes for the reply to the count of the replicas, which follows a first ask. */
+TEST(a_reply_too_many_after_the_first_grant_ends_the_connection)
+{
+    struct world *world = world_begin();
+    dlock_factory *factory = world_open(world, NULL);
+    dlock_lock lock = DLOCK_INIT;
+    world_fault(world, FAULT_MORE, DLOCKI_COMMAND_ASK)->text = "+OK\r\n";
+    assert_yes(dlock_acquire(factory, &lock, "k", &no_wait), &lock);
+    assert_string_equal(dlock_owner(&lock), world_holder(world, "k"));
+    assert_int_equal(world->open_sockets, 0);
+    assert_yes(dlock_release(&lock), &lock);
+    world_close_clean(world, factory);
 }
 
 TEST(a_reply_too_few_is_protocol_or_unreachable_and_undone)

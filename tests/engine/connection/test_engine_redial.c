@@ -18,12 +18,12 @@ static int connect_to_master(void *world, const dlocki_address *address)
     return fake_connect(world, &routed);
 }
 
-static dlock_factory *service_begin(enum report report)
+static dlock_factory *service_begin_at(const char *url, enum report report)
 {
     crowd_begin(0, LATENCY);
     several_begin(2);
     the_crowd.meddled = true;   /* its judge knows only one server */
-    dlock_factory *factory = with_fake_tls(join("redis://s0", NULL));
+    dlock_factory *factory = with_fake_tls(join(url, NULL));
     the_tls.kernel.connect = connect_to_master;
     master = OLD;
 
@@ -33,6 +33,11 @@ static dlock_factory *service_begin(enum report report)
     old->no_info = report == DENIES_INFO;
     factory->node.link.info_unsafe = report == HANGS_UP;
     return factory;
+}
+
+static dlock_factory *service_begin(enum report report)
+{
+    return service_begin_at("redis://s0", report);
 }
 
 static void service_end(void)
@@ -316,10 +321,11 @@ static void ticket_replicate(void)
     free(reply.bytes);
 }
 
-/* The inbox has not timed out, and gets the message while the ask is on its way. */
+/* The inbox has not timed out, and gets the message while the ask is on its way. By default, a new
+ * connection would confirm the hand-off anyway, because it has not counted the replicas yet. */
 TEST(a_hand_off_of_the_old_master_is_confirmed_at_the_new_one)
 {
-    service_begin(HAS_ONE);
+    service_begin_at("redis://s0?replicas=0", HAS_ONE);
     ghost_hold(on(OLD), "k", AGES);
     struct call *call = ask_for(0, PATIENT);
     run(2 * SETTLE);

@@ -89,11 +89,12 @@ TEST(who_waits_for_replicas_may_be_cancelled)
     end(crowd);
 }
 
-/* Hands "k" to a waiter of another factory. Returns when the release has its reply. */
+/* Hands "k" to a waiter of a factory that sends no WAIT. Returns when the release has its
+ * reply. */
 static void hand_over(struct crowd *crowd)
 {
     struct call *holder = crowd_take(crowd, 0, "k", &lease);
-    crowd_join(crowd, &fake_kernel, NULL);
+    crowd_join(crowd, &fake_kernel, &(dlock_config){.replicas = DLOCK_NO_REPLICAS});
     crowd_acquire(crowd, 1, "k", &waits);
     crowd_run(crowd, 100);
 

@@ -119,7 +119,7 @@ TEST(the_value_of_a_shared_key_is_no_owner, SCENE)
 
 TEST(after_a_failure_the_lock_is_untouched_and_the_call_can_be_repeated, SCENE)
 {
-    static const enum fault_kind faults[] = {FAULT_DROP_REPLY, FAULT_CLOSE_AFTER, FAULT_ANSWER};
+    static const enum fault_kind faults[] = {FAULT_MUTE, FAULT_CLOSE_AFTER, FAULT_ANSWER};
     const dlock_options options = {.fail_open = true, .label = "worker"};
     dlock_lock *lock = new_handle();
     for (size_t i = 0; i < COUNT(faults); i++) {

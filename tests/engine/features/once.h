@@ -97,7 +97,7 @@ TEST(renewals_keep_an_attempt_until_the_job_is_finished, JOB_SCENE)
     assert_int_equal(world_lease(&the_world, JOB_RECORD), 2 * LEASE + SETTLE - LATENCY);
 
     /* The client does not learn of the finish, so its renewals still carry the attempt. */
-    world_fault(&the_world, FAULT_DROP_REPLY, EXTEND)->times = 0;
+    world_fault(&the_world, FAULT_MUTE, EXTEND)->times = 0;
     assert_no(dlock_once_finish(lock, "v1", 100 * LEASE), lock, DLOCK_UNREACHABLE);
     the_world.fault_count = 0;
     assert_yes(dlock_extend(lock, 0), lock);
@@ -126,7 +126,7 @@ TEST(a_lost_reply_counts_no_attempt_twice, JOB_SCENE)
     dlock_lock *lock = job_holder(NULL, ONCE);
     world_fault(&the_world, FAULT_CLOSE_AFTER, EXTEND);
     assert_int_equal(dlock_once_begin(lock, "v1", REMEMBER), 1);
-    world_fault(&the_world, FAULT_DROP_REPLY, EXTEND)->times = 0;
+    world_fault(&the_world, FAULT_MUTE, EXTEND)->times = 0;
     assert_job_fails(lock, "v1", REMEMBER, DLOCK_UNREACHABLE, "");
     the_world.fault_count = 0;
     assert_yes(dlock_once_finish(lock, "v1", REMEMBER), lock);

@@ -375,7 +375,7 @@ static void count_info(const char *command)
 }
 
 /* The model, like Redis 6.2, cannot tell a script what its user may do. Only the first ask of each
- * connection runs INFO, to look for a restart. */
+ * connection runs INFO, to look for a restart, and so does the count of the replicas. */
 TEST(a_user_with_a_name_is_not_asked_for_the_run_id)
 {
     pods_build(1, 1);
@@ -387,7 +387,8 @@ TEST(a_user_with_a_name_is_not_asked_for_the_run_id)
 
     locks_on_three_connections();
     assert_int_equal(seen_count(REQUEST_INFO_SERVER), 0);
-    assert_int_equal(info_calls, 3);
+    assert_int_equal(world_seen(&the_world, REQUEST_COUNT_REPLICAS), 3);
+    assert_int_equal(info_calls, 3 + 3);
     pods_end();
 }
 

@@ -352,6 +352,7 @@ TEST(what_those_who_wait_cost_is_bounded)
         const dlock_options options = {.expiry_ms = lines[i].expiry_ms, .wait_ms = DLOCK_FOREVER};
         struct crowd *crowd = begin(lines[i].count < 10 ? lines[i].count : 10);
         int64_t bound = looks(lines[i].count, lines[i].expiry_ms, SPAN_S * 1000);
+        bound += crowd->factory_count * (SPAN_S * 1000 / DLOCKI_RECOUNT_MS);   /* of replicas */
         for (int n = 0; n < lines[i].count; n++) {
             crowd_acquire(crowd, n % crowd->factory_count, "k", &options);
         }

@@ -727,7 +727,9 @@ TEST(a_renewal_that_is_not_answered_is_repeated_in_time)
         struct crowd *crowd = begin(1);
         struct world *world = crowd->world;
         struct call *call = crowd_take(crowd, 0, "k", &options);
-        world_fault(world, FAULT_DEAF, DLOCKI_COMMAND_EXTEND);
+        /* A count of the replicas goes ahead of the long lease's renewal. */
+        world_fault(world, FAULT_DEAF,
+                    leases[i] < LEASE ? DLOCKI_COMMAND_EXTEND : REQUEST_COUNT_REPLICAS);
         crowd_run(crowd, 3 * leases[i]);
         assert_int_equal(call->lost, 0);
         assert_true(dlock_is_acquired(&call->lock));

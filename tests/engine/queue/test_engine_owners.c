@@ -268,7 +268,11 @@ TEST(a_hand_off_is_dated_by_the_last_refusal_or_else_confirmed)
     enum { DATED, CLOCK_SET, RECONNECTED, WAYS };
     enum { BEFORE_CHECK = DLOCKI_LOOK_MS - 500 };
     for (int way = 0; way < WAYS; way++) {
-        struct call *call = scene_waiter(&waits);
+        /* A new connection that has not counted the replicas would confirm anyway. */
+        struct crowd *crowd = crowd_begin(0, LATENCY);
+        crowd_join(crowd, &fake_kernel, &(dlock_config){.replicas = DLOCK_NO_REPLICAS});
+        ghost_hold(crowd->world, "k", AGES);
+        struct call *call = start(&waits);
         run(seen_last(ASK)->at + BEFORE_CHECK - the_world.now);
         the_world.jump_ms = way == CLOCK_SET ? 500 : 0;
         if (way == RECONNECTED) {

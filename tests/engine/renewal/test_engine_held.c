@@ -147,7 +147,7 @@ TEST(what_somebody_else_holds_by_now_is_not_touched)
             served = world->served;
             assert_no(verb == 0 ? dlock_release(&lock) : dlock_extend(&lock, 60000), &lock,
                       DLOCK_LOST);
-            assert_int_equal(world->served - served, 1);
+            assert_int_equal(world->served - served, 1 + verb);   /* an extend counts replicas */
             assert_string_equal(world_holder(world, "k"), taken ? "somebody else" : "");
             assert_int_equal(world_lease(world, "k"), taken ? 7000 : 0);
             world_delete(world, "k");

@@ -1,5 +1,6 @@
 /* With no option, a lock counts if the replica confirms it, or the sentinels vouch for it. */
 #include "tests/engine/sentinel/sentinels.h"
+#include "tests/harness/scripted/fake_tls.h"
 
 enum {
     SETTLE = 20 * LATENCY,
@@ -146,7 +147,7 @@ TEST(a_sentinel_that_has_died_is_no_doubter)
     end();
 }
 
-TEST(a_replica_that_was_gone_before_costs_no_time_but_needs_a_recent_word)
+TEST(a_replica_that_was_gone_before_costs_no_time_but_needs_recent_evidence)
 {
     for (int is_recent = 0; is_recent < 2; is_recent++) {
         dlock_factory *factory = begin_with(NULL);
@@ -222,7 +223,7 @@ TEST(sentinels_that_a_program_has_lost_are_no_company)
     end();
 }
 
-TEST(a_lease_that_ends_before_any_failover_needs_no_word)
+TEST(a_lease_that_ends_before_any_failover_needs_no_vouching)
 {
     dlock_factory *factory = begin_with(NULL);
     for (int i = 0; i < SENTINELS; i++) {
@@ -248,7 +249,15 @@ TEST(a_lease_that_ends_before_any_failover_needs_no_word)
     end();
 }
 
-TEST(only_a_short_lease_does_without_a_word)
+TEST(a_short_lease_waits_for_the_replica_too)
+{
+    dlock_factory *factory = begin_with(NULL);
+    assert_true(gets_lock(factory, &(dlock_options){.expiry_ms = 900}));
+    assert_int_equal(world_seen(&the_world, WAIT), 1);
+    end();
+}
+
+TEST(only_a_short_lease_does_without_vouching)
 {
     dlock_factory *factory = begin_with(NULL);
     for (int i = 0; i < SENTINELS; i++) {
@@ -299,7 +308,8 @@ TEST(the_url_of_a_set_up_serves_one_of_its_servers_too)
     (void)begin_with("redis+sentinel://s0/led?replicas_timeout_ms=10");
     crowd_join(&the_crowd, &fake_kernel, &(dlock_config){.host = "host0"});
     assert_true(gets_lock(the_crowd.factories[2], &try_once));
-    assert_int_equal(world_seen(&the_world, WAIT), 0);
+    assert_int_equal(world_seen(&the_world, DLOCKI_COMMAND_EPOCH), 0);
+    assert_int_equal(world_seen(&the_world, REQUEST_COUNT_REPLICAS), 1);
     end();
 }
 
@@ -328,7 +338,7 @@ TEST(a_sentinel_of_another_master_does_not_vouch)
 }
 
 /* The partition has healed, but the sentinels go on with their failover. */
-TEST(no_word_counts_while_a_sentinel_promotes_a_replica)
+TEST(no_vouching_counts_while_a_sentinel_promotes_a_replica)
 {
     dlock_factory *factory = begin_with(NULL);
     of_sentinel(0)->failover_state = "wait_promotion";
@@ -391,23 +401,89 @@ TEST(what_cannot_be_asked_costs_no_lock)
     }
 }
 
-TEST(replicas_0_and_fail_open_need_no_confirmation)
+TEST(replicas_0_needs_no_confirmation)
 {
     dlock_factory *factory = begin_with("redis+sentinel://s0,s1,s2/led?replicas=0");
     partition();
     assert_true(gets_lock(factory, &try_once));
-
-    dlock_lock lock = DLOCK_INIT;
-    const dlock_options fails_open = {.expiry_ms = 10000, .fail_open = true};
-    assert_true(dlock_acquire(the_crowd.factories[0], &lock, "k", &fails_open));
-    assert_false(dlock_is_degraded(&lock));
     assert_int_equal(world_seen(&the_world, WAIT), 0);
-    assert_false(dlock_extend(&lock, 20000));
-    assert_true(dlock_release(&lock));
     end();
 }
 
-TEST(every_way_to_get_or_lengthen_a_lock_needs_the_word)
+static void heal(void)
+{
+    world_switches(&the_world)->replicas = 1;
+    watches[1].silent_ms = watches[2].silent_ms = HEARS;
+}
+
+TEST(a_confirmed_grant_with_fail_open_is_not_degraded)
+{
+    for (int is_vouched = 0; is_vouched < 2; is_vouched++) {
+        (void)begin_with(NULL);
+        replication.count = world_switches(&the_world)->replicas = !is_vouched;
+        struct call *call = crowd_take(&the_crowd, 1, "k", &(dlock_options){.fail_open = true});
+        assert_false(dlock_is_degraded(&call->lock));
+        assert_int_equal(world_seen(&the_world, WAIT), !is_vouched);
+        end();
+    }
+}
+
+TEST(an_unconfirmed_grant_with_fail_open_is_degraded_until_an_extend_counts)
+{
+    (void)begin_with(NULL);
+    partition();
+    const int64_t began_at = the_world.now;
+    const dlock_options fails_open = {.expiry_ms = 10000, .fail_open = true};
+    dlock_lock *lock = &crowd_take(&the_crowd, 1, "k", &fails_open)->lock;
+    assert_in_range(the_world.now - began_at, 500, 500 + SETTLE);
+    assert_true(dlock_is_degraded(lock));
+    assert_non_null(strstr(dlock_why(lock)->text, "replica"));
+
+    /* It still excludes the other clients of that master. */
+    dlock_lock rival = DLOCK_INIT;
+    assert_true(dlock_fence(lock) > 0);
+    assert_string_equal(world_holder(&the_world, "k"), dlock_owner(lock));
+    assert_no(dlock_acquire(the_crowd.factories[0], &rival, "k", &fails_open), &rival, DLOCK_BUSY);
+
+    assert_false(dlock_extend(lock, 20000));
+    assert_true(dlock_is_degraded(lock));
+    heal();
+    assert_true(dlock_extend(lock, 20000));
+    assert_false(dlock_is_degraded(lock));
+    end();
+}
+
+TEST(an_unconfirmed_seat_is_real_and_ends_with_its_release)
+{
+    (void)begin_with(NULL);
+    partition();
+    const dlock_options seat = {.holders = 2, .fail_open = true, .wait_ms = 100};
+    dlock_lock *lock = &crowd_take(&the_crowd, 1, "k", &seat)->lock;
+    assert_true(dlock_is_degraded(lock));
+    assert_int_equal(dlock_seat(lock), 0);
+    assert_in_range(dlock_remaining_ms(lock), 26000, 27000);
+
+    assert_true(dlock_release(lock));
+    assert_false(dlock_is_degraded(lock));
+    assert_string_equal(world_holder(&the_world, "k"), "");
+    end();
+}
+
+TEST(an_unconfirmed_lock_is_renewed_early)
+{
+    (void)begin_with(NULL);
+    partition();
+    const dlock_options renewed = {.expiry_ms = 60000, .auto_renew = true, .fail_open = true};
+    struct call *call = crowd_take(&the_crowd, 1, "k", &renewed);
+    assert_true(dlock_is_degraded(&call->lock));
+
+    heal();
+    crowd_run(&the_crowd, 1000);
+    assert_false(dlock_is_degraded(&call->lock));
+    end();
+}
+
+TEST(every_way_to_get_or_lengthen_a_lock_needs_confirmation)
 {
     static const char *const keys[] = {"a", "b"};
     dlock_factory *factory = begin_with(NULL);
@@ -467,7 +543,7 @@ TEST(a_hand_off_needs_an_extend_only_where_there_is_something_to_confirm)
     }
 }
 
-TEST(a_replica_that_joins_is_found_by_the_next_census)
+TEST(a_replica_that_joins_is_found_by_the_next_count)
 {
     dlock_factory *factory = begin_with(NULL);
     for (int i = 0; i < SENTINELS; i++) {
@@ -551,6 +627,250 @@ TEST(sentinels_that_were_set_up_for_different_masters_are_a_tie)
         assert_int_equal(strstr(dlock_why(&lock)->text, "set up for different") == NULL, is_same);
         end();
     }
+}
+
+TEST(a_sentinel_that_has_forgotten_its_peers_is_no_majority)
+{
+    for (int quorum = 1; quorum <= 2; quorum++) {
+        dlock_factory *factory = begin_with(NULL);
+        watches[0].peer_count = 0;
+        watches[0].quorum = quorum;
+        sentinel(1)->now_errno = sentinel(2)->now_errno = ECONNREFUSED;
+        silence_the_replica();
+        assert_int_equal(gets_lock(factory, &try_once), quorum == 1);
+        end();
+    }
+}
+
+static int64_t cut_at;
+
+static void peers_fade(struct world *world)
+{
+    peers[0].silent_ms = peers[1].silent_ms = world->now - cut_at;
+}
+
+/* The partition has reset the replica's connection, so the miss has no date. */
+TEST(the_evidence_of_a_minority_must_be_newer_than_the_notice_of_the_miss)
+{
+    for (int is_cut = 0; is_cut < 2; is_cut++) {
+        (void)begin_with(NULL);
+        sentinel(1)->now_errno = sentinel(2)->now_errno = ECONNREFUSED;
+        replication.count = 0;
+        cut_at = the_world.now - 100;
+        the_world.judge = is_cut ? peers_fade : NULL;
+        struct call *call = crowd_acquire(&the_crowd, 1, "k", &try_once);
+        crowd_finish(&the_crowd, call);
+        assert_int_equal(call->answer, !is_cut);
+        end();
+    }
+}
+
+static void set_down_after(const char *ms)
+{
+    for (int i = 0; i < SENTINELS; i++) {
+        of_sentinel(i)->down_after = ms;
+    }
+}
+
+/* Only the leader shows a failover that has begun, and it may be out of our reach. */
+TEST(no_vouching_counts_just_after_a_silence_that_allows_a_failover)
+{
+    for (int allows = 0; allows < 2; allows++) {
+        dlock_factory *factory = begin_with(NULL);
+        set_down_after(allows ? "5000" : "30000");
+        partition();
+        assert_false(gets_lock(factory, &try_once));
+
+        watches[1].silent_ms = watches[2].silent_ms = HEARS;
+        assert_int_equal(gets_lock(factory, &try_once), !allows);
+        crowd_run(&the_crowd, 5000 - PATIENCE);
+        assert_true(gets_lock(factory, &try_once));
+        end();
+    }
+}
+
+TEST(no_short_lease_counts_just_after_a_silence_that_allows_a_failover)
+{
+    static const dlock_options brief = {.expiry_ms = 2500};
+    dlock_factory *factory = begin_with(NULL);
+    set_down_after("5000");
+    partition();
+    assert_false(gets_lock(factory, &brief));
+
+    watches[1].silent_ms = watches[2].silent_ms = HEARS;
+    assert_false(gets_lock(factory, &brief));
+    crowd_run(&the_crowd, 5000 - PATIENCE);
+    assert_true(gets_lock(factory, &brief));
+    end();
+}
+
+TEST(no_old_evidence_counts_just_after_a_silence_that_allows_a_failover)
+{
+    (void)begin_with(NULL);
+    set_down_after("30000");
+    struct call *holder =
+        crowd_take(&the_crowd, 1, "k", &(dlock_options){.expiry_ms = 9000, .auto_renew = true});
+    silence_the_replica();
+    watches[1].silent_ms = watches[2].silent_ms = 31000;
+    crowd_run(&the_crowd, 6000);
+
+    watches[1].silent_ms = watches[2].silent_ms = 2500;
+    crowd_run(&the_crowd, 3000);
+    assert_int_equal(holder->lost, 1);
+    end();
+}
+
+static void sentinels_fade(struct world *world)
+{
+    for (int i = 0; i < SENTINELS; i++) {
+        watches[i].silent_ms = world->now - cut_at;
+    }
+}
+
+/* The replica falls silent. After `span`, the sentinels hear the master for the last time. */
+static struct call *holder_before_stall(int64_t span)
+{
+    const dlock_options renewed = {.expiry_ms = 9000, .auto_renew = true};
+    (void)begin_with(NULL);
+    set_down_after("30000");
+    struct call *holder = crowd_take(&the_crowd, 1, "held", &renewed);
+    silence_the_replica();
+    crowd_run(&the_crowd, span);
+    cut_at = the_world.now;
+    the_world.judge = sentinels_fade;
+    return holder;
+}
+
+TEST(old_evidence_lets_renewals_count_until_the_sentinels_could_act)
+{
+    struct call *holder = holder_before_stall(5000);
+    while (holder->lost == 0) {
+        assert_true(the_world.now + dlock_remaining_ms(&holder->lock) <= cut_at + 30000);
+        crowd_run(&the_crowd, SETTLE);
+    }
+    assert_in_range(holder->lost_at - cut_at, 28000, 30000);
+    end();
+}
+
+TEST(old_evidence_lets_no_grant_and_no_extend_count)
+{
+    struct call *holder = holder_before_stall(5000);
+    crowd_run(&the_crowd, 12000);
+    assert_false(gets_lock(holder->factory, &(dlock_options){.expiry_ms = 5000}));
+    assert_no(dlock_extend(&holder->lock, 0), &holder->lock, DLOCK_UNREACHABLE);
+    assert_int_equal(holder->lost, 0);
+    end();
+}
+
+TEST(evidence_from_before_the_miss_lets_no_renewal_count)
+{
+    struct call *holder = holder_before_stall(0);
+    crowd_run(&the_crowd, 9000);
+    assert_int_equal(holder->lost, 1);
+    end();
+}
+
+TEST(old_evidence_does_not_count_while_a_sentinel_promotes_a_replica)
+{
+    struct call *holder = holder_before_stall(5000);
+    of_sentinel(0)->failover_state = "wait_start";
+    of_sentinel(0)->failover_flags = "o_down,master,failover_in_progress";
+    crowd_run(&the_crowd, 11000);
+    assert_int_equal(holder->lost, 1);
+    end();
+}
+
+/* After a stall, a sentinel replies before it has heard the master again. */
+TEST(a_sentinel_that_has_just_failed_is_soon_asked_again)
+{
+    dlock_factory *factory = begin_with("redis+sentinel://s0/led");
+    assert_true(gets_lock(factory, &try_once));
+    replication.count = world_switches(&the_world)->replicas = 0;
+    watches[0].silent_ms = 2500;
+    set_down_after("30000");
+    struct call *call = crowd_acquire(&the_crowd, 1, "k", &waits);
+    crowd_run(&the_crowd, SETTLE);
+
+    world_cut(&the_world, ON_SENTINEL, NULL);
+    const int questions = world_seen(&the_world, DLOCKI_COMMAND_EPOCH);
+    while (world_seen(&the_world, DLOCKI_COMMAND_EPOCH) == questions) {
+        crowd_run(&the_crowd, 1);
+    }
+    crowd_run(&the_crowd, 4 * LATENCY);
+    watches[0].silent_ms = HEARS;
+    crowd_run(&the_crowd, 25 + 4 * LATENCY);
+    assert_yes(call->answer, &call->lock);
+    end();
+}
+
+static int inbox_count(void)
+{
+    int count = 0;
+    for (int i = 0; i < the_world.socket_count; i++) {
+        const struct fake_socket *socket = &the_world.sockets[i];
+        count += socket->open && socket_side(socket) == ON_INBOX;
+    }
+    return count;
+}
+
+/* Its handshake would delay the replica and the sentinels, without which no renewal counts. */
+TEST(after_a_restart_an_inbox_with_tls_waits_until_a_write_has_counted)
+{
+    with_fake_tls(begin_with(NULL));
+    crowd_take(&the_crowd, 1, "k", &(dlock_options){.expiry_ms = 60000, .auto_renew = true});
+    crowd_run(&the_crowd, 1000);
+    assert_int_equal(inbox_count(), 1);
+
+    partition();
+    replication.count = 0;
+    world_cut_commands(&the_world);
+    world_cut_inbox(&the_world);
+    crowd_run(&the_crowd, 20000);
+    assert_int_equal(inbox_count(), 0);
+
+    heal();
+    crowd_run(&the_crowd, 10000);
+    assert_int_equal(inbox_count(), 1);
+    end();
+}
+
+TEST(the_first_grant_has_a_reserve_if_the_sentinels_know_a_replica)
+{
+    for (int count = 0; count < 2; count++) {
+        (void)begin_with(NULL);
+        for (int i = 0; i < SENTINELS; i++) {
+            replication.count = watches[i].replicas = count;
+        }
+        struct call *call = crowd_take(&the_crowd, 1, "k", &(dlock_options){0});
+        assert_int_equal(world_nth(&the_world, DLOCKI_COMMAND_ASK, 0)->expiry_ms, 30000 << count);
+
+        const int64_t valid_ms = count > 0 ? 54000 : 27000;
+        assert_in_range(dlock_remaining_ms(&call->lock), valid_ms - SETTLE, valid_ms);
+        end();
+    }
+}
+
+/* Sentinels never forget a dead replica. At first, it may also be beyond a partition. */
+TEST(one_replica_is_enough_for_the_reserve_of_a_lock_that_has_lasted)
+{
+    (void)begin_with(NULL);
+    watches[0].replicas = watches[1].replicas = watches[2].replicas = 2;
+    dlock_lock *lock = &crowd_take(&the_crowd, 1, "k", &(dlock_options){0})->lock;
+    crowd_run(&the_crowd, 4000);
+    assert_true(dlock_extend(lock, 0));
+    assert_in_range(dlock_remaining_ms(lock), 26000, 27000);
+
+    crowd_run(&the_crowd, 8000);
+    assert_in_range(dlock_remaining_ms(lock), 46000, 54000);
+
+    const int64_t copied_until = the_world.now + dlock_remaining_ms(lock);
+    silence_the_replica();
+    for (int i = 0; i < 60; i++) {
+        crowd_run(&the_crowd, 1000);
+        assert_in_range(dlock_remaining_ms(lock), 18000,
+                        dlocki_most(copied_until - the_world.now, 27000));
+    }
+    end();
 }
 
 int main(void)

@@ -21,6 +21,14 @@ static inline struct live *live_of(void **state)
  * with LIVE_YOUNG, and those whose config names abstain_ms, keep that wait. */
 static bool live_waits_for_young;
 
+/* Tests count a lone server's scripts, and a count of its replicas would add one every 5 s. */
+static inline bool live_skips_replicas(const char *url, const dlock_config *config)
+{
+    const bool is_lone = url != NULL && strncmp(url, "unix:", 5) == 0;
+    return is_lone && !live_waits_for_young && strstr(url, "replicas") == NULL &&
+           config->replicas == 0 && config->replicas_timeout_ms == 0;
+}
+
 /* For a child or a thread, which must not use cmocka. `error` may be NULL. */
 static inline dlock_factory *try_open(const char *url, const dlock_config *config,
                                       dlock_error *error)
@@ -31,6 +39,9 @@ static inline dlock_factory *try_open(const char *url, const dlock_config *confi
     }
     if (chosen.abstain_ms == 0 && !live_waits_for_young) {
         chosen.abstain_ms = DLOCK_NO_ABSTAIN;
+    }
+    if (live_skips_replicas(url, &chosen)) {
+        chosen.replicas = DLOCK_NO_REPLICAS;
     }
     return dlock_open(url, &chosen, error);
 }

@@ -164,6 +164,7 @@ struct model_link {
     int64_t pong_received_ms;       /* times are by the clock of the node that is asked     */
     bool suspected;                 /* the flag "fail?"                                     */
     bool failed;                    /* the flag "fail"; CLUSTER SLOTS omits such a replica  */
+    bool is_young;                  /* it also omits one whose offset is still 0            */
     bool disconnected;
 };
 

@@ -214,7 +214,9 @@ static bool new_factory_waits(struct live *live, const char *query)
     char url[SERVER_URL_MAX + 16];
     dlock_lock lock = DLOCK_INIT;
     (void)snprintf(url, sizeof url, "%s%s", live->server.url, query);
-    live_reopen(live, url, patient_config());
+    dlock_config config = *patient_config();
+    config.replicas = DLOCK_NO_REPLICAS;   /* their count would look like the mark in the log */
+    live_reopen(live, url, &config);
     server_do(&live->server, "SLOWLOG RESET");
 
     const int64_t start = now_ms();

@@ -296,7 +296,8 @@ TEST(sentinels_cost_only_a_wait_for_each_acquire_and_extend, FLEET)
         assert_null(strstr(clients, " idle=0 "));
         assert_null(strstr(clients, " idle=1 "));
     }
-    live_reopen(&scene->live, scene->live.server.url, NULL);
+    live_reopen(&scene->live, scene->live.server.url,
+                &(dlock_config){.replicas = DLOCK_NO_REPLICAS});
     count_commands(scene, straight, sizeof straight);
     assert_in_range(waits_take(through), 1, 2 * (DLOCKI_FENCE_BURST - 12));
     assert_string_equal(through, straight);

@@ -80,7 +80,7 @@ def test_the_label_and_the_lease_reach_the_server(locks, server):
 @pytest.mark.parametrize("name, error, values", [
     ("key", TypeError, [None, 7]), ("key", ValueError, ["", "é" * 129]),
     ("wait", TypeError, [None, "5", True]), ("wait", ValueError, [-1, math.nan]),
-    ("lease", TypeError, [None, True]), ("lease", ValueError, [0, math.inf, 2**64 + 30]),
+    ("lease", TypeError, ["5", True]), ("lease", ValueError, [0, math.inf, 2**64 + 30]),
     ("holders", TypeError, [1.5, True]), ("holders", ValueError, [0, -2, 2**32 + 1]),
     ("label", TypeError, [b"a"]), ("label", ValueError, ["a\0", "é", "a" * 65]),
     ("max_hold", TypeError, ["5", True]), ("max_hold", ValueError, [0, -1, math.nan]),

@@ -29,7 +29,7 @@ static const struct {
     {"timeout", {.connect_timeout_ms = -1, .command_timeout_ms = 1000}},
     {"timeout", {.replicas = 1, .replicas_timeout_ms = -1}},
     {"replicas", {.replicas = -2}},
-    {"replicas", {.replicas_timeout_ms = 100}},
+    {"replicas", {.replicas = DLOCK_NO_REPLICAS, .replicas_timeout_ms = 100}},
     {"alloc", {.alloc = some_alloc}},
     {"alloc", {.free = some_free}},
     {"user", {.username = long_secret, .password = "pw"}},
@@ -86,7 +86,7 @@ TEST(a_config_at_its_limits_is_taken_as_it_is)
     config.client_name = long_name;
     factory = open_in_world("redis://localhost/7", &config);
     assert_yes(dlock_acquire(factory, &lock, "key", NULL), &lock);
-    assert_int_equal(earth.commands, 4);   /* AUTH, SELECT, CLIENT SETNAME, and the ask */
+    assert_int_equal(earth.commands, 5);   /* AUTH, SELECT, CLIENT SETNAME, ask and count */
     assert_int_equal(the_world.sends, 1);
     assert_string_equal(factory->client_name, long_name);
     assert_int_equal(factory->url.username_length, DLOCKI_SECRET_MAX);

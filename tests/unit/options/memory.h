@@ -1,11 +1,13 @@
 /* Which allocator a factory uses, when it allocates, and what it wipes. */
 
+enum { BLOCKS = 2 };   /* the factory, and its acks */
+
 typedef struct purse {
     int taken;
     int given_back;
     int refuse;      /* how many are still to be refused */
-    size_t size;
-    void *memory;
+    size_t sizes[BLOCKS];
+    void *blocks[BLOCKS];
     size_t dirty;    /* bytes that were not zero when they came back */
 } purse;
 
@@ -16,12 +18,12 @@ static void *purse_alloc(size_t size, void *user)
         from->refuse--;
         return NULL;
     }
-    from->taken++;
-    from->size = size;
-    from->memory = malloc(size);
-    assert_non_null(from->memory);
-    memset(from->memory, 0x55, size);
-    return from->memory;
+    assert_true(from->taken < BLOCKS);
+    void *memory = malloc(size);
+    assert_non_null(memory);
+    from->sizes[from->taken] = size;
+    from->blocks[from->taken++] = memory;
+    return memset(memory, 0x55, size);
 }
 
 static void purse_free(void *memory, void *user)
@@ -29,9 +31,10 @@ static void purse_free(void *memory, void *user)
     purse *to = (purse *)user;
     size_t i;
     assert_non_null(memory);
-    assert_ptr_equal(memory, to->memory);
+    const int block = memory != to->blocks[0];
+    assert_ptr_equal(memory, to->blocks[block]);
     to->given_back++;
-    for (i = 0; i < to->size; i++) {
+    for (i = 0; i < to->sizes[block]; i++) {
         to->dirty += ((const unsigned char *)memory)[i] != 0;
     }
     free(memory);
@@ -70,13 +73,14 @@ TEST(the_configs_alloc_and_free_are_used_and_balanced)
         assert_int_equal(factory != NULL, ways[i].code == DLOCK_OK);
         assert_int_equal(error.code, ways[i].code);
         assert_int_equal(error.os_errno, ways[i].os_errno);
-        assert_int_equal(ours.taken, ways[i].refuse == 0);
+        assert_int_equal(ours.taken > 0, ways[i].refuse == 0);
         if (ways[i].code != DLOCK_OK) {
             check_text(error.text, __FILE__, __LINE__);
         } else {
             assert_int_equal(ours.given_back, 0);
-            assert_ptr_equal(factory, ours.memory);
-            assert_true(ours.size == sizeof *factory);
+            assert_ptr_equal(factory, ours.blocks[0]);
+            assert_int_equal(ours.taken, BLOCKS);
+            assert_true(ours.sizes[0] == sizeof *factory);
         }
         dlock_close(factory);
         assert_int_equal(ours.given_back, ours.taken);
@@ -159,10 +163,10 @@ TEST(nothing_is_allocated_between_the_first_connection_and_close)
         }
     }
     assert_int_equal(allocations, before);
-    assert_int_equal(ours.taken, 1);
+    assert_int_equal(ours.taken, BLOCKS);
     assert_int_equal(ours.given_back, 0);
     close_world(factory);
-    assert_int_equal(ours.given_back, 1);
+    assert_int_equal(ours.given_back, BLOCKS);
 }
 
 /* Neither the factory's memory nor what hiredis gives back holds a password or an owner. */

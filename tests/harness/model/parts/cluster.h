@@ -156,8 +156,9 @@ static void put_node(struct model_reply *out, const struct model_node *node)
 static bool is_listed_replica(const struct call *call, int node, const struct model_node *owner)
 {
     const struct model_switches *switches = &call->model->switches;
-    const bool has_failed = switches->links != NULL && switches->links[node].failed;
-    return switches->cluster->nodes[node].master == owner && !has_failed;
+    const struct model_link *links = switches->links;
+    const bool is_omitted = links != NULL && (links[node].failed || links[node].is_young);
+    return switches->cluster->nodes[node].master == owner && !is_omitted;
 }
 
 static void put_range(struct call *call, int first, int last, const struct model_node *owner)

@@ -1,22 +1,29 @@
 /* Holds back the reply to a grant or an extend until it counts. With config.replicas, that many
- * replicas must confirm it in a later WAIT. Otherwise Sentinel and a cluster ask factory/roll.h,
- * and any other node's `acks` is NULL. net/send/confirm.h sends the questions. */
+ * replicas must confirm it in a later WAIT. Otherwise net/replicas/rule.h decides. A node's `acks`
+ * is NULL with replicas=0, and by default in a quorum. net/replicas/send.h sends the questions. */
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
 #include "protocol/commands.h"
 #include "protocol/verdicts.h"
-#include "protocol/census.h"
 #include "machine/phases.h"
-#include "factory/roll.h"
 #include "factory/records.h"
 #include "factory/factory.h"
 #include "factory/resources.h"
 #include "factory/evidence.h"
 #include "factory/calls.h"
 #include "net/link_state.h"
+#include "net/replicas/info.h"
+#include "net/replicas/rule.h"
+#include "net/replicas/lease.h"
 
 typedef void dlocki_deliver(dlocki_node *, const dlocki_flight *, const dlocki_verdict *);
+
+/* Does dlock count the replicas, and have no electors to ask? See net/replicas/plain.h. */
+static inline bool dlocki_is_plain(const dlock_factory *factory)
+{
+    return factory->electors != NULL && factory->electors->ask == NULL;
+}
 
 /* --- room for the replies */
 
@@ -33,7 +40,6 @@ static dlocki_acks *dlocki_acks_new(dlock_factory *factory)
         acks->time.size = sizeof acks->time_bytes;
         acks->masters.bytes = acks->masters_bytes;
         acks->masters.size = sizeof acks->masters_bytes;
-        acks->masters.sift = dlocki_masters_sift;
     }
     return acks;
 }
@@ -96,7 +102,7 @@ static inline bool dlocki_acks_admit(dlocki_node *node, int kind)
     if (acks->asked && dlocki_asks(kind)) {
         return false;
     }
-    return acks->count + node->link.connection.flight_count < acks->room ||
+    return acks->count == 0 || acks->count + node->link.connection.flight_count < acks->room ||
            dlocki_kept_grow(node->factory, acks);
 }
 
@@ -104,13 +110,13 @@ static inline bool dlocki_acks_admit(dlocki_node *node, int kind)
 static inline int dlocki_acks_room(const dlocki_node *node)
 {
     const dlocki_acks *acks = node->acks;
-    if (acks == NULL) {
+    if (dlocki_is_alone(node)) {
         return 0;
     }
 
-    bool may_ask =
-        node->factory->electors != NULL && dlocki_roll_needs_word(&acks->roll, node->factory->now);
-    return may_ask ? 1 + DLOCKI_WORD_FLIGHTS : 1;
+    bool may_ask = node->factory->electors != NULL &&
+                   dlocki_replicas_need_vouch(&acks->replicas, node->factory->now);
+    return may_ask ? 1 + DLOCKI_VOUCH_FLIGHTS : 1;
 }
 
 /* --- holding back */
@@ -128,6 +134,20 @@ static void dlocki_hand_over_note(dlocki_node *node, const dlocki_flight *flight
     }
 }
 
+/* A job's record outlives the lease that its extend sets. */
+static inline bool dlocki_writes_record(const dlocki_record *lock)
+{
+    return lock->_phase == DLOCKI_PHASE_EXTEND && lock->_subject.job != NULL;
+}
+
+/* With a plain URL, a lease that ends before any failover is not confirmed. It would not outlast
+ * the WAIT for a frozen replica. */
+static inline bool dlocki_skips_replicas(const dlocki_record *lock)
+{
+    const bool is_short = lock->_lease_ms - lock->_options.margin_ms < DLOCKI_HASTY_MS;
+    return is_short && dlocki_is_plain(lock->_factory) && !dlocki_writes_record(lock);
+}
+
 /* A command of this handle was sent. Its WAIT follows at once, except for an exclusive ask for a
  * lock that we have just handed over. That WAIT would be useless, and overlap with the next
  * holder's. After a partial resync, a Redis replica has no TCP_NODELAY, and can delay the second
@@ -135,7 +155,8 @@ static void dlocki_hand_over_note(dlocki_node *node, const dlocki_flight *flight
  * the call and its lease must have ample time for that second round trip. */
 static inline void dlocki_acks_note(dlocki_node *node, const dlocki_record *lock, int kind)
 {
-    if (kind <= DLOCKI_COMMAND_EXTEND && dlocki_acks_concern(node, lock)) {
+    if (kind <= DLOCKI_COMMAND_EXTEND && dlocki_grant_needs_write(node) &&
+        !dlocki_skips_replicas(lock)) {
         dlocki_acks *acks = node->acks;
         bool asks_alone = dlocki_asks(kind) && lock->_options.holders == 0;
         bool expects_busy = asks_alone && node->factory->now < acks->taken_until &&
@@ -156,36 +177,35 @@ static bool dlocki_acks_are_due(const dlocki_acks *acks)
     return acks != NULL && (acks->needed || acks->count > 0);
 }
 
-/* Is the reply to this handle's command held back? */
-static bool dlocki_is_held_back(const dlocki_record *lock)
+/* The reply to this handle's command, if it is held back. Otherwise NULL. */
+static dlocki_unacked *dlocki_held_back(const dlocki_record *lock)
 {
     const dlocki_acks *acks = lock->_home->acks;
     for (int i = 0; acks != NULL && lock->_flight != NULL && i < acks->count; i++) {
         if (acks->kept[i].flight.lock == lock) {
-            return true;
+            return &acks->kept[i];
         }
     }
-    return false;
+    return NULL;
 }
 
-/* Does this write count if that many replicas have confirmed it? A job's record outlives the lease
- * that its extend sets. */
+/* Does this write count if that many replicas have confirmed it? */
 static inline bool dlocki_acks_accept(const dlocki_node *node, const dlocki_flight *flight,
                                       int64_t confirmed)
 {
     const dlock_factory *factory = node->factory;
-    const dlocki_roll *roll = &node->acks->roll;
+    const dlocki_replicas *replicas = &node->acks->replicas;
     if (factory->electors == NULL) {
         return confirmed >= factory->replicas;
     }
-    if (dlocki_roll_accepts(roll, confirmed, factory->now)) {
+    if (dlocki_replicas_accept(replicas, confirmed, factory->now) ||
+        dlocki_skips_replicas(flight->lock)) {
         return true;
     }
 
-    const dlocki_record *lock = flight->lock;
-    bool writes_record = lock->_phase == DLOCKI_PHASE_EXTEND && lock->_subject.job != NULL;
-    return !writes_record &&
-           dlocki_roll_outlasts(roll, confirmed, dlocki_plus(flight->sent_at, flight->expiry_ms));
+    const int64_t ends_at = dlocki_plus(flight->sent_at, flight->expiry_ms);
+    return !dlocki_writes_record(flight->lock) &&
+           dlocki_ends_before_failover(replicas, confirmed, ends_at);
 }
 
 /* Holds back a grant or an extend that does not count yet. Returns false for other replies. */
@@ -198,7 +218,7 @@ static bool dlocki_acks_await(dlocki_node *node, const dlocki_flight *flight,
     bool extended = flight->kind == DLOCKI_COMMAND_EXTEND &&
                     verdict->kind == DLOCKI_VERDICT_FLAGS && verdict->flags == 1;
     if ((verdict->kind != DLOCKI_VERDICT_GRANTED && !extended) ||
-        !dlocki_acks_concern(node, flight->lock) || dlocki_acks_accept(node, flight, 0)) {
+        dlocki_acks_accept(node, flight, 0)) {
         return false;
     }
 
@@ -250,29 +270,84 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_kept_fail(dlocki_node *node, const d
     deliver(node, &kept->flight, is_kept ? &kept->verdict : &doubt);
 }
 
-/* When does a reply fail that the electors have not vouched for? That is before the end of an
- * attempt, which would not name the cause. */
-static int64_t dlocki_kept_fails_at(const dlock_factory *factory, const dlocki_unacked *kept)
+static void dlocki_kept_deliver(dlocki_node *node, const dlocki_unacked *kept,
+                                dlocki_deliver *deliver)
 {
-    int64_t patience_ms = factory->connect_timeout_ms / 2 + factory->reply_timeout_ms;
-    return factory->electors != NULL ? dlocki_plus(kept->flight.sent_at, patience_ms)
-                                     : DLOCKI_NEVER;
+    dlocki_verdict verdict = kept->verdict;
+    verdict.is_copied = dlocki_write_is_copied(node, kept->flight.lock, kept->confirmed);
+    deliver(node, &kept->flight, &verdict);
 }
 
-/* Delivers a renewal as far as it needs no word, if its lock has less time left than that. The
- * next renewal soon follows, so a short lease survives the wait for the word. */
+/* Is this an acquire that prefers an unconfirmed lock to none? Not with config.replicas. */
+static bool dlocki_fails_open(const dlocki_record *lock)
+{
+    const dlock_factory *factory = lock->_factory;
+    return lock->_options.fail_open && DLOCKI_ACQUIRES(lock->_phase) && factory->electors != NULL &&
+           !dlocki_is_plain(factory);
+}
+
+/* Does this handle's call succeed even if its write is never confirmed? */
+static bool dlocki_does_without_replicas(const dlocki_record *lock)
+{
+    return dlocki_is_plain(lock->_factory) || dlocki_fails_open(lock);
+}
+
+/* The wait for a confirmation is over. With fail_open, the cause makes the lock degraded. */
+static DLOCKI_ATTRIBUTE((cold)) void dlocki_kept_give_up(dlocki_node *node,
+                                                         const dlocki_unacked *kept,
+                                                         dlocki_deliver *deliver)
+{
+    const dlocki_record *lock = kept->flight.lock;
+    if (dlocki_does_without_replicas(lock)) {
+        dlocki_verdict verdict = kept->verdict;
+        verdict.cause = dlocki_fails_open(lock) ? DLOCKI_CAUSE_CUT_OFF : verdict.cause;
+        deliver(node, &kept->flight, &verdict);
+    } else {
+        dlocki_kept_fail(node, kept, DLOCKI_CAUSE_CUT_OFF, deliver);
+    }
+}
+
+/* When is that wait over? Before the end of an attempt, which would not name the cause. An acquire
+ * with fail_open succeeds either way, so it waits only for one WAIT and one question. */
+static int64_t dlocki_kept_ends_at(const dlock_factory *factory, const dlocki_unacked *kept)
+{
+    if (factory->electors == NULL) {
+        return DLOCKI_NEVER;
+    }
+
+    const dlocki_record *lock = kept->flight.lock;
+    const int64_t patience_ms = factory->connect_timeout_ms / 2 + factory->reply_timeout_ms;
+    const int64_t brief_ms =
+        lock != NULL && dlocki_fails_open(lock)
+            ? 2 * lock->_home->link.timely_ms + DLOCKI_ASK_AGAIN_MS + factory->replicas_timeout_ms
+            : patience_ms;
+    return dlocki_plus(kept->flight.sent_at, dlocki_least(patience_ms, brief_ms));
+}
+
+/* Until when does a renewal count while the electors do not vouch? Old evidence is used only if new
+ * evidence is late, or each renewal would count in part, and be repeated. */
+static int64_t dlocki_kept_sure_until(const dlocki_node *node, const dlocki_unacked *kept)
+{
+    const dlocki_replicas *replicas = &node->acks->replicas;
+    const bool is_late = node->factory->now - kept->flight.sent_at >= DLOCKI_ASK_AGAIN_MS;
+    return dlocki_most(replicas->no_failover_until, is_late ? replicas->no_election_until : 0);
+}
+
+/* Delivers a renewal as far as it needs no vouching, if its lock has less time left than that. The
+ * next renewal soon follows, so a short lease survives the wait for the electors. */
 static bool dlocki_kept_shorten(dlocki_node *node, const dlocki_unacked *kept,
                                 dlocki_deliver *deliver)
 {
-    const dlocki_roll *roll = &node->acks->roll;
     const dlocki_record *lock = kept->flight.lock;
-    const bool is_sole = node->factory->now < roll->sole_until && kept->confirmed >= roll->trusted;
-    if (lock->_phase != DLOCKI_PHASE_RENEW || !is_sole) {
+    const int64_t sure_until = dlocki_kept_sure_until(node, kept);
+    const bool is_sure =
+        node->factory->now < sure_until && kept->confirmed >= node->acks->replicas.trusted;
+    if (lock->_phase != DLOCKI_PHASE_RENEW || !is_sure) {
         return false;
     }
 
     dlocki_verdict part = kept->verdict;
-    part.sure_ms = roll->sole_until - kept->flight.sent_at;
+    part.sure_ms = sure_until - kept->flight.sent_at;
     const int64_t valid_until = dlocki_validity_ends(lock, kept->flight.sent_at, part.sure_ms);
     if (valid_until - lock->_valid_until < DLOCKI_GAIN_MS) {
         return false;
@@ -282,16 +357,16 @@ static bool dlocki_kept_shorten(dlocki_node *node, const dlocki_unacked *kept,
     return true;
 }
 
-/* Delivers a reply that counts, or an error if it is overdue or has a `cause`. False: neither. */
+/* Delivers a reply that counts or is overdue, or an error if it has a `cause`. False: neither. */
 static bool dlocki_kept_settle(dlocki_node *node, const dlocki_unacked *kept, int cause,
                                dlocki_deliver *deliver)
 {
     if (dlocki_acks_accept(node, &kept->flight, kept->confirmed)) {
-        deliver(node, &kept->flight, &kept->verdict);
+        dlocki_kept_deliver(node, kept, deliver);
     } else if (cause != DLOCKI_CAUSE_NONE) {
         dlocki_kept_fail(node, kept, cause, deliver);
-    } else if (node->factory->now >= dlocki_kept_fails_at(node->factory, kept)) {
-        dlocki_kept_fail(node, kept, DLOCKI_CAUSE_CUT_OFF, deliver);
+    } else if (node->factory->now >= dlocki_kept_ends_at(node->factory, kept)) {
+        dlocki_kept_give_up(node, kept, deliver);
     } else {
         return dlocki_kept_shorten(node, kept, deliver);
     }
@@ -299,13 +374,15 @@ static bool dlocki_kept_settle(dlocki_node *node, const dlocki_unacked *kept, in
 }
 
 /* No reply is better confirmed than the one ahead of it. So a later one can only overtake it with a
- * shorter lease, while a word is missing. */
+ * shorter lease, while the electors do not vouch. */
 static void dlocki_acks_settle(dlocki_node *node, int cause, dlocki_deliver *deliver)
 {
     dlocki_acks *acks = node->acks;
     const int64_t now = node->factory->now;
+    const dlocki_replicas *replicas = &acks->replicas;
     const bool may_overtake =
-        now < acks->roll.sole_until && dlocki_roll_needs_word(&acks->roll, now);
+        now < dlocki_most(replicas->no_failover_until, replicas->no_election_until) &&
+        dlocki_replicas_need_vouch(replicas, now);
     bool has_gaps = false;
     for (dlocki_unacked *kept = acks->kept; kept < acks->kept + acks->count; kept++) {
         if (kept->flight.lock == NULL || dlocki_kept_settle(node, kept, cause, deliver)) {
@@ -321,6 +398,23 @@ static void dlocki_acks_settle(dlocki_node *node, int cause, dlocki_deliver *del
     }
 }
 
+/* An unknown error confirms nothing. But a plain URL may lead to a proxy, with its own words. */
+static bool dlocki_wait_is_missing(const dlock_factory *factory, const dlocki_verdict *waited)
+{
+    const bool is_error = waited->kind > DLOCKI_VERDICT_LATER;
+    return waited->kind == DLOCKI_VERDICT_REFUSED || (is_error && dlocki_is_plain(factory));
+}
+
+/* With a plain URL, only a count shows that the replica has left. If no reply is held back, none
+ * would follow this miss, and a grant a second later would count on a master that is replaced. */
+static void dlocki_recount_after_miss(dlocki_node *node)
+{
+    dlocki_replicas *replicas = &node->acks->replicas;
+    if (dlocki_is_plain(node->factory) && replicas->missed_at == node->factory->now) {
+        replicas->count_at = replicas->missed_at;
+    }
+}
+
 /* Handles the reply to WAIT. Replies come in order, so it covers all that are held back. */
 static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
                                 dlocki_deliver *deliver)
@@ -328,6 +422,7 @@ static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
     dlocki_acks *acks = node->acks;
     int cause = DLOCKI_CAUSE_NONE;
     acks->asked = false;
+    node->has_waited = true;
     acks->replied_at = node->factory->now;
     for (int i = 0; i < acks->count; i++) {
         acks->kept[i].confirmed = waited->replicas;
@@ -335,34 +430,53 @@ static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
 
     if (node->factory->electors == NULL || waited->kind == DLOCKI_VERDICT_LATER) {
         cause = dlocki_wait_cause(waited->cause);
-    } else if (waited->kind == DLOCKI_VERDICT_REFUSED) {
-        dlocki_roll_turn_off(&acks->roll);
-    } else {   /* an unknown error confirms nothing */
-        dlocki_roll_confirm(&acks->roll, waited->replicas, node->factory->now);
+    } else if (dlocki_wait_is_missing(node->factory, waited)) {
+        dlocki_replicas_turn_off(&acks->replicas, DLOCKI_NEVER);
+    } else {
+        dlocki_replicas_confirm(&acks->replicas, waited->replicas, node->factory->now);
+        dlocki_recount_after_miss(node);
     }
     dlocki_acks_settle(node, cause, deliver);
 }
 
 /* The server has replied to INFO with this text, or with an error that retrying cannot fix. */
-static void dlocki_census_take(dlocki_node *node, const char *info)
+static void dlocki_count_apply(dlocki_node *node, const char *text)
 {
     const dlock_factory *factory = node->factory;
-    const dlocki_census census = dlocki_census_read(info);
-    dlocki_roll_count(&node->acks->roll, &census, factory->electors->replicas(node), factory->now);
+    const dlocki_replication_info info = dlocki_replication_info_read(text);
+    dlocki_replicas_count(&node->acks->replicas, &info, factory->electors->replicas(node),
+                          factory->now);
 }
 
-/* Handles the reply to INFO replication. What a former master has written does not count. */
-static void dlocki_census_replied(dlocki_node *node, const dlocki_verdict *verdict,
-                                  dlocki_deliver *deliver)
+/* The server is a replica. What it has written as a master does not count. But a plain URL may
+ * name a replica that accepts writes, and has been one from the start. */
+static void dlocki_demotion_note(dlocki_node *node, dlocki_deliver *deliver)
+{
+    dlocki_replicas *replicas = &node->acks->replicas;
+    const bool is_plain = dlocki_is_plain(node->factory);
+    if (!is_plain || replicas->info.is_readable) {
+        memset(replicas, 0, sizeof *replicas);
+        dlocki_acks_settle(node, DLOCKI_CAUSE_DEMOTED, deliver);
+    }
+    if (is_plain) {
+        dlocki_replicas_turn_off(replicas, dlocki_plus(node->factory->now, DLOCKI_RECOUNT_MS));
+    }
+}
+
+/* Handles the reply to INFO replication. A cluster's node may redirect a plain URL's script. */
+static void dlocki_count_replied(dlocki_node *node, const dlocki_verdict *verdict,
+                                 dlocki_deliver *deliver)
 {
     dlocki_acks *acks = node->acks;
+    const bool is_redirected =
+        verdict->cause == DLOCKI_CAUSE_MOVED || verdict->cause == DLOCKI_CAUSE_ASK;
     acks->is_counting = false;
     if (strstr(acks->info.bytes, "role:slave") != NULL) {
-        memset(&acks->roll, 0, sizeof acks->roll);
-        dlocki_acks_settle(node, DLOCKI_CAUSE_DEMOTED, deliver);
-    } else if (verdict->kind != DLOCKI_VERDICT_LATER) {
-        dlocki_census_take(node, acks->info.bytes);
+        dlocki_demotion_note(node, deliver);
+    } else if (verdict->kind != DLOCKI_VERDICT_LATER && !is_redirected) {
+        dlocki_count_apply(node, acks->info.bytes);
     }
+    dlocki_acks_settle(node, DLOCKI_CAUSE_NONE, deliver);   /* ahead of the later replies */
 }
 
 /* --- time, and the end of a connection */
@@ -380,6 +494,48 @@ static bool dlocki_acks_have_blocked(const dlocki_node *node, int64_t since)
     bool blocks_now = node->acks != NULL && link->connection.flight_count > 0 &&
                       link->flights[link->flight_first].kind == DLOCKI_COMMAND_WAIT;
     return blocks_now || dlocki_acks_have_replied(node->acks, since);
+}
+
+/* Until when may a WAIT that is in flight block its connection? Now, if there is none. */
+static int64_t dlocki_acks_block_until(const dlock_factory *factory)
+{
+    int64_t until = factory->now;
+    DLOCKI_EACH_NODE (node, factory) {
+        const dlocki_acks *acks = node->acks;
+        if (acks != NULL && acks->asked) {
+            until = dlocki_most(until, dlocki_plus(acks->asked_at, factory->replicas_timeout_ms));
+        }
+    }
+    return until;
+}
+
+/* The time of a call is up. If the call does without replicas, they must not make it fail: a reply
+ * that is held back counts, and an ask that another call's WAIT has held up gets its turn. False:
+ * the call times out. */
+static DLOCKI_ATTRIBUTE((cold)) bool dlocki_acks_spare_call(dlocki_record *lock,
+                                                            dlocki_deliver *deliver)
+{
+    dlock_factory *factory = lock->_factory;
+    if (!dlocki_does_without_replicas(lock)) {
+        return false;
+    }
+
+    dlocki_unacked *kept = dlocki_held_back(lock);
+    if (kept != NULL) {
+        dlocki_kept_give_up(lock->_home, kept, deliver);
+        kept->flight.lock = NULL;
+        return true;
+    }
+
+    const bool lacks_turn = lock->_phase == DLOCKI_PHASE_ASK && dlocki_lacks_first_reply(lock) &&
+                            dlocki_acks_have_blocked(lock->_home, lock->_began_at);
+    if (!lacks_turn || lock->_got_turn) {
+        return false;
+    }
+    lock->_got_turn = true;
+    lock->_deadline = dlocki_plus(dlocki_acks_block_until(factory), DLOCKI_SILENCE_MS);
+    dlocki_timer_move(&factory->handles, lock, lock->_deadline);
+    return true;
 }
 
 /* The connection has ended before its replies were confirmed. False: no call was affected. */
@@ -403,17 +559,4 @@ static void dlocki_acks_clear(dlocki_acks *acks)
     if (acks != NULL) {
         memset(acks, 0, offsetof(dlocki_acks, kept));
     }
-}
-
-/* Until when may a WAIT that is in flight block its connection? Now, if there is none. */
-static int64_t dlocki_acks_block_until(const dlock_factory *factory)
-{
-    int64_t until = factory->now;
-    DLOCKI_EACH_NODE (node, factory) {
-        const dlocki_acks *acks = node->acks;
-        if (acks != NULL && acks->asked) {
-            until = dlocki_most(until, dlocki_plus(acks->asked_at, factory->replicas_timeout_ms));
-        }
-    }
-    return until;
 }
