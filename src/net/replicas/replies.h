@@ -96,7 +96,7 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_kept_grow(dlock_factory *factory, dl
 static inline bool dlocki_acks_admit(dlocki_node *node, int kind)
 {
     dlocki_acks *acks = node->acks;
-    if (acks == NULL || kind > DLOCKI_COMMAND_EXTEND) {
+    if (kind > DLOCKI_COMMAND_EXTEND || acks == NULL) {
         return true;
     }
     if (acks->asked && dlocki_asks(kind)) {

@@ -57,7 +57,7 @@ static void dlocki_put_count(dlocki_node *node, const dlocki_record *lock)
 static inline bool dlocki_write_needs_count(const dlocki_node *node, int kind)
 {
     const dlock_factory *factory = node->factory;
-    return factory->electors != NULL && kind <= DLOCKI_COMMAND_EXTEND &&
+    return kind <= DLOCKI_COMMAND_EXTEND && factory->electors != NULL &&
            dlocki_count_is_due(&node->acks->replicas, factory->now);
 }
 
@@ -184,7 +184,7 @@ static void dlocki_vouch_request(dlocki_node *node)
 static int64_t dlocki_acks_wake(const dlocki_node *node)
 {
     const dlocki_acks *acks = node->acks;
-    if (!dlocki_acks_hold_replies(acks) || node->link.connection.flight_count > 0) {
+    if (node->link.connection.flight_count > 0 || !dlocki_acks_hold_replies(acks)) {
         return DLOCKI_NEVER;
     }
     return dlocki_least(acks->ask_at, dlocki_kept_ends_at(node->factory, acks->kept));
