@@ -6,6 +6,7 @@ import os
 import pathlib
 import signal
 import sys
+import threading
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 
@@ -14,11 +15,19 @@ from recipes import RECIPES
 from scene import Scene, is_interrupted
 
 
-def run_cell(folder, recipe, event, variables):
+def build(recipe, all_built):
+    """No cell begins while compilers run, because they would prolong its outage beyond a lease."""
+    try:
+        recipe.program()
+    finally:
+        all_built.wait()
+
+
+def run_cell(folder, recipe, event, variables, all_built):
     folder.mkdir()
     scene = Scene(folder, recipe, variables)
     try:
-        recipe.program()
+        build(recipe, all_built)
         scene.start_server()
         recipe.events[event](scene)
         assert not scene.count("a server error"), "a request has got a server error"
@@ -42,8 +51,9 @@ def main(work, dlock, implementation, package, words=""):
 
     cells = [(recipe, event) for recipe in RECIPES for event in recipe.events
              if words in f"{recipe.name}: {event}"]
+    all_built = threading.Barrier(len(cells))
     with ThreadPoolExecutor(len(cells)) as threads:
-        results = [threads.submit(run_cell, work / str(number), *cell, variables)
+        results = [threads.submit(run_cell, work / str(number), *cell, variables, all_built)
                    for number, cell in enumerate(cells)]
     (work / "results").write_text("".join(result.result() for result in results))
 

@@ -166,10 +166,10 @@ class Scene:
 
     def restart_server(self, meanwhile):
         self.await_renewal()
+        end = time.monotonic() + OUTAGE
         self.server.terminate()
         self.server.wait()
 
-        end = time.monotonic() + OUTAGE
         meanwhile()
         time.sleep(max(0, end - time.monotonic()))
         self.start_server()
