@@ -212,7 +212,7 @@ END {
     print "#define DLOCKI_SCRIPT_MAX ((size_t)" longest ")   /* bytes of the longest script */"
     printf "\nenum dlocki_script_name {\n    DLOCKI_SCRIPT_NONE,"
     for (i = 1; i <= count; i++) {
-        printf "%sDLOCKI_SCRIPT_%s,", (i % 4 ? " " : "\n    "), toupper(files[i])
+        printf "%sDLOCKI_SCRIPT_%s,", (i % 3 ? " " : "\n    "), toupper(files[i])
     }
     print "\n    DLOCKI_SCRIPTS\n};\n"
     print "/* The scripts in that order, and then the files that they share. */"
