@@ -10,8 +10,7 @@
 #include "net/restart.h"
 #include "net/flights.h"
 
-/* EVAL leaves the mark, and EVALSHA only finds it. False: the connection has no room now.
- * No ask is sent until the reply. All deferred asks are back by then, so none is overtaken. */
+/* EVAL leaves the mark, and EVALSHA only finds it. False: the connection has no room now. */
 static bool dlocki_mark_send(dlocki_node *node, bool leaves)
 {
     dlocki_link *link = &node->link;

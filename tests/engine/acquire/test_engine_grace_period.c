@@ -218,6 +218,27 @@ TEST(no_ask_overtakes_a_deferred_one_while_the_mark_is_sought)
     servers_end();
 }
 
+/* The program only starts calls, which fires no timer. But a start reads the mark's reply. */
+TEST(no_ask_overtakes_a_deferred_one_while_the_event_loop_is_busy)
+{
+    single_build();
+    redis_7_starts();
+    struct call *first = ask_for(0, PATIENT);
+    run(SETTLE);
+
+    the_crowd.stopped[0] = true;
+    run(GRACE);
+    for (int i = 0; i < 3; i++) {
+        (void)ask_for(0, ONCE);
+        run(SETTLE);
+    }
+    the_crowd.stopped[0] = false;
+
+    assert_succeeds(SETTLE, first);
+    run(SETTLE);
+    servers_end();
+}
+
 TEST(a_short_wait_stays_short_on_a_marked_server)
 {
     single_build();
