@@ -49,14 +49,6 @@ static bool dlocki_random(void *context, unsigned char *bytes, size_t count)
     }
 
     uint64_t ticks = dlocki_ticks();
-    if (count == sizeof ticks) {   /* a fast path: each acquire draws this many */
-        uint64_t drawn;
-        memcpy(&drawn, bytes, sizeof drawn);
-        drawn ^= ticks;
-        memcpy(bytes, &drawn, sizeof drawn);
-        return true;
-    }
-
     for (size_t i = 0; i < count && ticks != 0; i++, ticks >>= 8) {
         bytes[i] ^= (unsigned char)ticks;
     }

@@ -18,18 +18,9 @@ static bool dlocki_link_has_flights(dlocki_link *link, int count)
 /* A proxy passes the script to the key's server. A cluster's node might redirect it. */
 static void dlocki_put_count_script(dlocki_node *node, const dlocki_record *lock)
 {
-    dlocki_query query = DLOCK_INIT;
-    query.script = DLOCKI_SCRIPT_REPLICAS;
-
-    dlocki_command command = DLOCK_INIT;
-    command.kind = DLOCKI_COMMAND_LIST;
-    command.query = &query;
-    command.whole = true;
-    command.key = lock->_key;
-    command.key_length = lock->_key_length;
-
     const bool is_in_cluster = node->factory->layout != NULL;
-    dlocki_put_script(&node->link.out, &command, !is_in_cluster, is_in_cluster);
+    dlocki_put_probe_script(&node->link.out, DLOCKI_SCRIPT_REPLICAS, lock->_key, lock->_key_length,
+                            !is_in_cluster);
 }
 
 /* `lock` has a write on this node. */
