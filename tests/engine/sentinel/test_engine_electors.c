@@ -665,6 +665,26 @@ TEST(the_evidence_of_a_minority_must_be_newer_than_the_notice_of_the_miss)
     }
 }
 
+static void peers_ping_late(struct world *world)
+{
+    const int64_t age_ms = world->now - cut_at;
+    peers[0].silent_ms = peers[1].silent_ms = age_ms < 1300 ? age_ms : HEARS;
+}
+
+/* Sentinels ping each other about once a second, so that wait can take slightly longer. */
+TEST(the_wait_for_the_next_ping_of_the_peers_is_no_silence)
+{
+    (void)begin_with(NULL);
+    sentinel(1)->now_errno = sentinel(2)->now_errno = ECONNREFUSED;
+    replication.count = 0;
+    cut_at = the_world.now - 10;
+    the_world.judge = peers_ping_late;
+    struct call *call = crowd_acquire(&the_crowd, 1, "k", &try_once);
+    crowd_finish(&the_crowd, call);
+    assert_true(call->answer);
+    end();
+}
+
 static void set_down_after(const char *ms)
 {
     for (int i = 0; i < SENTINELS; i++) {
