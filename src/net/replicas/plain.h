@@ -3,7 +3,8 @@
  *
  * 1. A write counts once the master has outlived the miss by a second.
  * 2. A replica that has left or is silent may be the new master, and the old one may keep its
- *    connections. So dlock then connects again, which shows where the URL leads now.
+ *    connections. So dlock then connects again, which shows where the URL leads now. But if a
+ *    server turns a scout away, as for a password that has expired, the connection stays.
  * 3. No call fails for want of a replica: see net/replicas/replies.h. */
 #pragma once
 #include "base/config.h"
@@ -13,13 +14,22 @@
 #include "net/replicas/rule.h"
 #include "net/replicas/replies.h"
 #include "net/failure.h"
+#include "net/dns/scout.h"
+#include "net/dns/moves.h"
 
-/* Only a miss on this connection counts, so each miss costs one new connection. */
+static bool dlocki_miss_has_scout(const dlocki_node *node)
+{
+    return node->scout != NULL && node->scout->opened_at >= node->acks->replicas.missed_at;
+}
+
+/* Only a miss on this connection counts, so each miss replaces one connection. */
 static bool dlocki_master_may_be_replaced(const dlocki_node *node)
 {
     const dlocki_replicas *replicas = &node->acks->replicas;
+    const bool must_stay = node->factory->closing || (dlocki_miss_has_scout(node) &&
+                                                      dlocki_scout_of(node->scout)->is_turned_away);
     return replicas->missed_at > node->link.opened_at &&
-           replicas->info.responsive < replicas->known && !node->factory->closing;
+           replicas->info.responsive < replicas->known && !must_stay;
 }
 
 static bool dlocki_miss_is_outlived(const dlocki_node *node)
@@ -46,13 +56,24 @@ static void dlocki_plain_recall(dlocki_node *node)
 
 static DLOCKI_ATTRIBUTE((cold)) void dlocki_plain_reconnect(dlocki_node *node)
 {
+    if (!dlocki_is_plain(node->factory) || !dlocki_master_may_be_replaced(node)) {
+        return;
+    }
+    if (!dlocki_miss_has_scout(node)) {
+        dlocki_scout_start(node, &dlocki_for_scout);
+    }
+
+    /* An address that is silent may be moving, so the wait for the scout is short. */
+    const int64_t now = node->factory->now;
+    const bool awaits_scout =
+        dlocki_is_scouting(node) && now - node->scout->opened_at < DLOCKI_SILENCE_MS;
     const bool has_work = dlocki_has_unsent(node) || dlocki_acks_hold_replies(node->acks);
-    if (dlocki_is_plain(node->factory) && has_work && dlocki_miss_is_outlived(node) &&
-        dlocki_master_may_be_replaced(node)) {
+    if (has_work && dlocki_miss_is_outlived(node) && !awaits_scout) {
         dlock_error why;
         dlocki_say_server(node, &why, DLOCK_UNREACHABLE, 0,
                           "has lost a replica, which may have replaced it");
         dlocki_link_replace(&node->link, &why);
+        node->acks->replied_at = now;   /* a call that ends meanwhile gets its turn */
     }
 }
 

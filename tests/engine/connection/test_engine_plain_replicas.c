@@ -182,7 +182,7 @@ TEST(a_slow_replica_costs_one_second_and_no_connection)
     scene_end();
 }
 
-TEST(a_replica_that_has_left_or_is_silent_costs_one_new_connection)
+TEST(a_replica_that_has_left_or_is_silent_costs_a_scout_and_a_new_connection)
 {
     for (int is_listed = 0; is_listed < 2; is_listed++) {
         master_begin_counted(PLAIN, 1);
@@ -197,7 +197,57 @@ TEST(a_replica_that_has_left_or_is_silent_costs_one_new_connection)
             assert_about(acquire_ms(ONCE), 0);
             run(SECOND);
         }
+        assert_int_equal(the_world.connects, connects + 2);
+        scene_end();
+    }
+}
+
+TEST(a_connection_stays_if_the_server_turns_new_ones_away)
+{
+    static const char *const replies[] = {"-WRONGPASS invalid username-password pair\r\n",
+                                          "-ERR max number of clients reached\r\n"};
+    for (size_t i = 0; i < COUNT(replies); i++) {
+        master_begin("redis://:secret@model", 1);
+        the_world.password = "secret";
+        assert_about(acquire_ms(ONCE), 0);
+        const int connects = the_world.connects;
+        run(3 * SECOND);
+        world_answer(&the_world, DLOCKI_COMMAND_AUTH, replies[i])->times = 0;
+        replicas_set(0, 0);
+        assert_in_range(acquire_ms(ONCE), SECOND, SECOND + PAUSE);
+
+        run(2 * RECOUNT);
+        assert_about(acquire_ms(ONCE), 0);
         assert_int_equal(the_world.connects, connects + 1);
+        scene_end();
+    }
+}
+
+/* A service takes the address from the old master some time before it gives it to the new one. */
+TEST(a_connection_ends_if_its_address_accepts_no_new_one)
+{
+    for (int is_silent = 0; is_silent < 2; is_silent++) {
+        master_begin_counted(PLAIN, 1);
+        run(3 * SECOND);
+        server_at(0)->later_errno = ECONNREFUSED;
+        server_at(0)->delay_ms = is_silent ? DLOCKI_NEVER : 0;
+        replicas_set(0, 0);
+        struct call *call = ask_for(0, ONCE);
+        assert_fails(2 * BOUND, call, DLOCK_UNREACHABLE);
+        dlock_close(the_crowd.factories[0]);
+    }
+}
+
+TEST(a_call_whose_time_ends_during_the_new_connection_gets_its_turn)
+{
+    for (int wait_ms = SECOND; wait_ms < 2 * SECOND; wait_ms += SETTLE) {
+        master_begin_counted(PLAIN, 1);
+        run(3 * SECOND);
+        the_world.latency_ms = SETTLE;
+        replicas_set(0, 0);
+        struct call *call = ask_for(0, &(dlock_options){.expiry_ms = LEASE, .wait_ms = wait_ms});
+        assert_succeeds(BOUND, call);
+        run(SECOND);
         scene_end();
     }
 }
