@@ -18,5 +18,5 @@ END {
         }
     }
     print "\nTargets install the Debian packages that they need, with sudo unless you are root."
-    print "Add NO_INSTALL=1 to list the missing packages instead."
+    print "At a terminal they ask first. Add NO_INSTALL=1 to list the missing packages instead."
 }

@@ -49,6 +49,19 @@ installs() {
 }
 check 'a dead source does not stop installing' installs wanted absent=wanted
 
+# at_terminal ANSWER [VARIABLE=VALUE]: true if the package was installed.
+at_terminal() {
+    rm -f "$work/build/apt.log"
+    printf '%s\n' "$1" | env -u CI -C "$work" ${2:+"$2"} SHELL=/bin/sh script -qec \
+        "PATH=$bin sh $top/tools/packages/deps.sh install absent=wanted" /dev/null >"$out"
+    status=$?
+    [ -e "$work/build/apt.log" ]
+}
+check 'at a terminal, it names the packages and asks' \
+    eval 'at_terminal "" && says "Missing packages: wanted" && is "$status" 0'
+check 'a no installs nothing, and fails' eval '! at_terminal n && is "$status" 1'
+check "it does not ask at a CI service's terminal" eval 'at_terminal n CI=true && ! says Missing'
+
 set -- chosen_clang=clang clang_rt=libclang-rt-dev
 stand_in apt-cache 'exit 100'
 check "clang's libraries need no package of their own" installs clang "$@"
