@@ -162,15 +162,17 @@ def test_an_exception_in_the_hub_stops_no_wait(server, first, end):
 
 
 @pytest.mark.parametrize("first", SET_UPS)
-def test_each_greenlet_keeps_the_lock_that_it_discards(server, first):
+def test_a_greenlet_that_drops_its_lock_gets_an_error(server, first):
     server.run(first=first, code="""
         def work(key):
-            if locks.acquire(key):
-                id(locks.acquire("passed" + key))
+            try:
+                if locks.acquire(key):
+                    return "has worked"
+            except TypeError:
+                return "refused"
 
         keys = [f"key{number}" for number in range(20)]
         for greenlet in [green.spawn(work, key) for key in keys]:
-            (getattr(greenlet, "get", None) or greenlet.wait)()
-        until(lambda: not any(locks.locked("passed" + key) for key in keys))
-        assert all(map(locks.locked, keys))
+            assert (getattr(greenlet, "get", None) or greenlet.wait)() == "refused"
+        until(lambda: not any(map(locks.locked, keys)))
     """)

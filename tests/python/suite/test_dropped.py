@@ -1,23 +1,19 @@
-"""A lock that the caller of its acquire discards stays held. Any other dropped lock is released."""
+"""A line that drops its lock at once raises. Any other dropped lock is released with a warning."""
 import _thread
 import asyncio
 import contextlib
 import functools
 import gc
 import inspect
-import itertools
 import queue
-import sys
 import textwrap
 import warnings
-import weakref
 
 import dlock
 import pytest
 from support import PATIENCE, until
 
 ROUNDS = 70  # CPython rewrites the instructions that it runs often
-KEPT = "This line discards its lock, which stays held until locks.close() or the exit: use `with`."
 RELEASED = "A garbage-collected lock was released: use `with`."
 
 HELPERS = """
@@ -29,6 +25,23 @@ def tries(key):
     except dlock.Busy:
         return None
 async def awaits(key): return await locks.acquire_async(key)
+def retries(key):
+    for _ in range(3):
+        with contextlib.suppress(dlock.Busy):
+            return locks.acquire(key)
+def logs(key):
+    lock = locks.acquire(key)
+    repr(lock)
+    return lock
+async def logs_async(key):
+    lock = await locks.acquire_async(key)
+    repr(lock)
+    return lock
+@functools.cache
+def caches(key): return locks.acquire(key)
+class Cache:
+    @functools.cache
+    def get(self, key): return locks.acquire(key)
 def ignores(lock): pass
 def stream(lock):
     with lock:
@@ -64,16 +77,6 @@ def warnings_of(work, keys):
     return given
 
 
-def discard(locks, key, **arguments):
-    with pytest.warns(RuntimeWarning, match="discards its lock"):
-        locks.acquire(key, **arguments)
-
-
-def references(locks):
-    return [weakref.ref(lock) for lock in gc.get_objects()
-            if type(lock) is dlock.Lock and vars(lock).get("_locks") is locks]
-
-
 @pytest.mark.parametrize("form", [
     "locks.acquire(key)",
     "locks.acquire(key, wait=1); pass",
@@ -101,6 +104,9 @@ def references(locks):
     "functools.partial(locks.acquire, key)()",
     "returns_twice(key)",
     "if tries(key): pass",
+    "if retries(key): pass",
+    "if not logs(key): fails()",
+    "if await logs_async(key): pass",
     "(lambda: locks.acquire(key))()",
     "locks.acquire_all(['other' + key, key])",
     "if not locks.acquire_all([key]): fails()",
@@ -114,16 +120,12 @@ def references(locks):
     "is_held = locks.lock(key).acquire(timeout=1)",
     "return locks.lock(key).acquire()",
 ], ids=lambda form: form[:60])
-def test_a_discarded_lock_stays_held_until_the_close(locks, server, form):
-    keys = [f"key{number}" for number in range(ROUNDS)]
-    given = warnings_of(compiled(form, locks), keys)
-    assert [(str(each.message), each.filename) for each in given] == [(KEPT, "<string>")] * ROUNDS
-    assert server("exists", *keys) == str(ROUNDS)
-
-    kept = references(locks)
-    locks.close()
-    assert server("exists", *keys) == "0"
-    assert kept and not any(reference() for reference in kept)
+def test_a_line_that_drops_its_lock_raises_and_releases_it(locks, server, form):
+    work = compiled(form, locks)
+    for number in range(ROUNDS):
+        with pytest.raises(TypeError, match="This line drops its .* at once. Write `with locks."):
+            warnings_of(work, [f"key{number}"])
+    until(server.is_free)
 
 
 @pytest.mark.parametrize("form", [
@@ -159,6 +161,12 @@ def test_a_lock_that_was_stored_or_passed_on_is_released(locks, server, form):
 @pytest.mark.parametrize("form", [
     "locks.acquire(key).release()",
     "with returns(key): pass",
+    "lock = logs(key)\nif lock: lock.release()",
+    "held = []\nheld.extend(\n    map(returns, [key]))\nheld[0].release()",
+    "held = []\neach = map(locks.acquire, [key])\nheld.extend(each)\nheld[0].release()",
+    "caches(key); caches(key).release(); caches.cache_clear()",
+    "cache = Cache(); cache.get(key); cache.get(key).release()",
+    "assert locks.lock(key)",
     "list(map(dlock.Lock.release, map(locks.acquire, [key])))",
     "with contextlib.suppress(dlock.Busy), locks.acquire(key): locks.acquire(key)",
     "with locks.acquire(key): locks.lock(key).acquire(blocking=False)",
@@ -169,69 +177,6 @@ def test_a_lock_that_was_stored_or_passed_on_is_released(locks, server, form):
 def test_a_correct_program_gets_no_warning(locks, server, form):
     assert warnings_of(compiled(form, locks), ["key"] * ROUNDS) == []
     until(server.is_free)
-
-
-def test_a_lock_that_a_function_in_c_has_released_is_not_kept(locks):
-    def work(key):
-        first, second = itertools.tee(map(locks.acquire, [key]))
-        steps = [zip(map(dlock.Lock.release, first), second)]
-        del first, second
-        list(steps.pop())
-
-    assert warnings_of(work, ["key"]) == []
-
-
-def test_another_function_at_the_same_address_and_offset_keeps_nothing(locks, server):
-    def acquire(get):
-        get().acquire()
-
-    def drop(get):
-        get().__repr__()
-
-    def work(key):
-        def get(take):
-            sys._getframe(1)  # allocates the caller's frame before another object gets its address
-            return take()
-
-        mutexes = [locks.lock(key)]
-        first = functools.partial(get, lambda: mutexes[0])
-        last = functools.partial(get, mutexes.pop)
-        acquire(first)
-        drop(last)
-
-    given = warnings_of(work, [f"key{number}" for number in range(ROUNDS)])
-    assert [str(each.message) for each in given] == [RELEASED] * ROUNDS
-
-
-def test_another_frame_of_the_same_function_keeps_nothing(locks, server):
-    def call(functions):
-        functions.pop()()
-        yield
-
-    def work(key):
-        mutexes = [locks.lock(key)]
-        paused = call([mutexes[0].acquire])
-        next(paused)
-        next(call([mutexes.pop().__repr__]))
-
-    assert [str(each.message) for each in warnings_of(work, ["key"])] == [RELEASED]
-
-
-def test_a_cycle_that_is_collected_at_the_same_place_keeps_nothing(locks, server):
-    def work(key):
-        cycle = [locks.lock(key)]
-        cycle.append(cycle)
-        steps = [functools.partial(gc.collect), functools.partial(cycle[0].acquire)]
-        del cycle
-        gc.disable()
-        try:
-            while steps:
-                steps.pop()()
-        finally:
-            gc.enable()
-
-    with locks.lock("other"):  # or the collector would clear the reference to the holder's thread
-        assert [str(each.message) for each in warnings_of(work, ["key"])] == [RELEASED]
 
 
 def test_a_caller_without_a_frame_can_acquire(locks):
@@ -247,87 +192,11 @@ def test_a_caller_without_a_frame_can_acquire(locks):
     mutex.release()
 
 
-def test_each_thread_keeps_its_own(locks, server, threads):
-    work = compiled("if locks.acquire(key): stream(locks.acquire('passed' + key))", locks)
-    keys = [f"key{number}" for number in range(400)]
-    with pytest.warns(RuntimeWarning):
-        list(threads.map(work, keys))
-    until(lambda: server("exists", *["passed" + key for key in keys]) == "0")
-    assert server("exists", *keys) == "400"
-
-
-def test_it_is_renewed_without_its_locks_object_and_the_exit_releases_it(server):
-    assert server.run("""
-        import gc
-        dlock.Locks(server.url).acquire("key", lease=2)
-        locks.acquire("other", lease=1000)
+def test_the_error_comes_without_a_warning(locks):
+    with warnings.catch_warnings(record=True) as given:
+        warnings.simplefilter("always")
+        for form in "returns(key)", "if logs(key): pass", "locks.lock(key).acquire()":
+            with pytest.raises(TypeError):
+                compiled(form, locks)(form)
         gc.collect()
-        time.sleep(2.5)
-        assert locks.locked("key")
-    """).count("Warning") == 2
-    assert server("exists", "key", "other") == "0"
-
-
-def test_it_is_kept_if_warnings_are_errors(server):
-    assert "RuntimeWarning: This line discards" in server.run("""
-        locks.acquire("key")
-        assert locks.locked("key")
-    """, first="import warnings; warnings.simplefilter('error')")
-
-
-def test_a_child_leaves_it_to_the_parent(server):
-    assert server.run("""
-        locks.acquire("key")
-        let_threads_rest()
-        if os.fork() == 0:
-            locks.acquire("child")
-            assert locks.locked("child")
-            locks.close()
-            sys.exit(0)
-        assert os.wait()[1] == 0 and locks.locked("key") and not locks.locked("child")
-    """, first="import warnings; warnings.simplefilter('ignore')") == ""
-
-
-def test_the_close_of_other_locks_leaves_it(locks, server):
-    discard(locks, "key")
-    dlock.Locks(server.url).close()
-    assert locks.locked("key")
-
-
-def lose(locks, server, key):
-    [lock] = [each() for each in references(locks) if each().key == key]
-    server("del", key)
-    until(lambda: not lock.held)
-    return weakref.ref(lock)
-
-
-def test_a_lost_one_is_logged_and_dropped(locks, server, caplog):
-    discard(locks, "key", lease=1)
-    lost = lose(locks, server, "key")
-    for number in range(2):
-        discard(locks, f"key{number}")
-    assert lost() is None
-    assert caplog.messages == ["The lock 'key' was lost."]
-
-
-def test_a_lost_one_is_dropped_only_after_on_lost(locks, server):
-    async def main():
-        losses = asyncio.Queue()
-        with pytest.warns(RuntimeWarning, match="discards its lock"):
-            await locks.acquire_async("key", lease=1, on_lost=lambda lock: losses.put_nowait(1))
-        lost = lose(locks, server, "key")
-        dlock.Locks(server.url).close()  # the loop has yet to call on_lost
-
-        assert await asyncio.wait_for(losses.get(), PATIENCE)
-        dlock.Locks(server.url).close()
-        assert lost() is None
-
-    asyncio.run(main())
-
-
-def test_many_take_linear_time(locks, monkeypatch):
-    checks = []
-    monkeypatch.setattr(dlock.Lock, "held", property(lambda lock: checks.append(1) or True))
-    warnings_of(compiled("locks.acquire(key)", locks), [f"key{number}" for number in range(500)])
-    monkeypatch.undo()
-    assert len(checks) < 3 * 500
+    assert given == []
