@@ -4,6 +4,7 @@
  *     build/release/dlock --help
  */
 #include "cli/base/command.h"
+#include "cli/base/library.h"
 #include "cli/base/login.h"
 #include "cli/doctor/examine.h"
 #include "cli/holder/break.h"
@@ -29,6 +30,18 @@ static void occupy_standard_descriptors(void)
     close(fd);
 }
 
+/* The grace period and the guard depend on the lease, so the command must know it too. An invalid
+ * URL is reported when it is opened. */
+static void read_lease_of_url(struct settings *settings)
+{
+    dlocki_tool_url *url = dlocki_tool_parse_url(settings->url, settings->password_file != NULL);
+    if (url != NULL && dlocki_tool_url_lease_ms(url) > 0 && !settings->names_lease) {
+        settings->lease_ms = dlocki_tool_url_lease_ms(url);
+        settings->names_lease = true;
+    }
+    dlocki_tool_free_url(url);
+}
+
 int main(int argc, char **argv)
 {
     static int (*const actions[])(const struct settings *) = {
@@ -39,6 +52,7 @@ int main(int argc, char **argv)
     struct settings settings;
     occupy_standard_descriptors();
     read_arguments(&settings, argc, argv);
+    read_lease_of_url(&settings);
     login_prepare(&settings);
     refuse_slip(&settings);
     int status = actions[settings.action](&settings);

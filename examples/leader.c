@@ -4,8 +4,8 @@
  * with -9: the other takes over when the lease ends, within 30 s. Stop the server: the leader steps
  * down when it can no longer prove that it leads.
  *
- * The leader outlasts a short restart of the server. To keep it through a failover, set auto_renew,
- * and an expiry_ms from docs/renewal.md. A longer lease makes a takeover after a crash slower.
+ * The leader outlasts a short restart of the server. For a longer outage, set lease_ms in the URL:
+ * see docs/renewal.md. A longer lease makes a takeover after a crash slower.
  *
  * The leader puts its address into the lock's label. The followers watch the lock, and print that
  * address. Give each process its own address; the default is HOST:PID.

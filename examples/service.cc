@@ -3,7 +3,7 @@
  * Start it twice. The second one waits for every shard, and takes them over when the first one is
  * stopped, or within one lease, 30 s, after it was killed. A thread stops working when it loses its
  * lock. Ctrl-C ends both the threads that work and those that wait. To keep the locks through a
- * failover, add renew(), and an expiry() from the table in docs/renewal.md.
+ * long outage, set lease_ms in the URL: see docs/renewal.md.
  *
  *     c++ -I. examples/service.cc -lhiredis -lpthread -o service
  *     ./service redis://127.0.0.1:6379

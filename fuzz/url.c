@@ -460,9 +460,16 @@ static bool margin_is_legal(const dlock_options *options, int64_t expiry)
     return options->margin_ms == 0 || (options->margin_ms > 0 && options->margin_ms < usable);
 }
 
-static bool options_are_legal(const dlock_options *options)
+static int64_t expiry_of(const dlock_factory *factory, const dlock_options *options)
 {
-    int64_t expiry = options->expiry_ms == 0 ? DLOCK_DEFAULT_EXPIRY_MS : options->expiry_ms;
+    int64_t of_url = factory->url.lease_ms;
+    int64_t by_default = of_url == 0 ? DLOCK_DEFAULT_EXPIRY_MS : of_url;
+    return options->expiry_ms == 0 ? by_default : options->expiry_ms;
+}
+
+static bool options_are_legal(const dlock_factory *factory, const dlock_options *options)
+{
+    int64_t expiry = expiry_of(factory, options);
     return expiry >= 3 && expiry <= DLOCK_EXPIRY_MAX_MS && options->retry_count >= -1 &&
            options->retry_delay_ms >= 0 && options->retry_jitter_ms >= 0 &&
            options->wait_ms >= -1 && options->max_hold_ms >= 0 &&
@@ -470,9 +477,10 @@ static bool options_are_legal(const dlock_options *options)
            margin_is_legal(options, expiry);
 }
 
-static bool quorum_allows(const dlocki_quorums *quorums, const dlock_options *options)
+static bool quorum_allows(const dlock_factory *factory, const dlock_options *options)
 {
-    int64_t expiry = options->expiry_ms == 0 ? DLOCK_DEFAULT_EXPIRY_MS : options->expiry_ms;
+    const dlocki_quorums *quorums = factory->quorums;
+    int64_t expiry = expiry_of(factory, options);
     return quorums == NULL || ((options->holders == 0 || options->holders == 1) &&
                                (quorums->abstain_ms == 0 || expiry <= quorums->abstain_ms));
 }
@@ -499,7 +507,7 @@ static void lock_try(dlock_factory *factory, struct nowhere *world, struct told 
     dlock_lock lock = DLOCK_INIT;
     size_t real = options->key_length == 0 ? strlen(copy) : options->key_length;
     size_t before = strlen(factory->url.prefix);
-    bool legal = options_are_legal(options) && quorum_allows(factory->quorums, options) &&
+    bool legal = options_are_legal(factory, options) && quorum_allows(factory, options) &&
                  real > 0 && before + real <= DLOCK_KEY_MAX;
     bool repeats = hosts_look_secret(factory);
     bool begun = dlock_acquire_start(factory, &lock, copy, options, told_done, told);

@@ -55,7 +55,8 @@ const char *describe_mode(const dlock_listing *lock)
 
 struct label describe_name(const dlock_client *client)
 {
-    return describe_label(client->name[0] != '\0' ? client->name : "(name unavailable)", false);
+    const char *missing = client->dead ? "(disconnected)" : "(name unavailable)";
+    return describe_label(client->name[0] != '\0' ? client->name : missing, false);
 }
 
 bool describe_label_repeats_name(const char *label, const dlock_client *client)

@@ -29,8 +29,9 @@ static bool is_listed_unchanged(const dlock_client *client, const dlock_client *
 {
     for (size_t i = 0; i < count; i++) {
         if (strcmp(client->owner, list[i].owner) == 0) {
-            return strcmp(client->label, list[i].label) == 0 && client->dead == list[i].dead &&
-                   !is_renamed(client, &list[i]);
+            bool is_holder = client->waited_ms < 0;   /* its death shows only at times */
+            return strcmp(client->label, list[i].label) == 0 &&
+                   (is_holder || client->dead == list[i].dead) && !is_renamed(client, &list[i]);
         }
     }
     return false;

@@ -39,6 +39,7 @@ static const char *const slips[][2] = {
     {"redis://h?pool=1?prefix=a", "inside the value"},
     {"redis://h?replicas=1&replicas=1", "given twice"},
     {"redis://h?fence_keep_ms=0", "from 1 to"},
+    {"redis://h?lease_ms=80", "from 1000 to"},
     {"rediss://h?ssl=false", "turns it off"},
     {"rediss://h?ssl_verify=false", "weakens"},
     {"rediss://h?insecure", "weakens"},

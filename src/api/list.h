@@ -12,6 +12,7 @@ typedef struct dlocki_lister {
     dlocki_search search;
     bool is_whole;      /* it has searched all servers, and is not about one key */
     bool has_names;
+    bool has_all_names; /* so a holder without a name has disconnected */
     bool has_ended;     /* `each` wants no more locks */
     char argument[32];  /* of clients.lua */
     dlock_client holders[DLOCK_LISTED_MAX];
@@ -34,13 +35,17 @@ static void dlocki_names_read(dlocki_lister *lister, const dlocki_found_key *key
     dlocki_search *search = &lister->search;
     size_t length = 0;
 
+    lister->has_all_names = true;
     for (int i = 0; i < search->stores.count && length + 1 < sizeof lister->names; i++) {
         dlocki_query query = dlocki_names_query(search->stores.numbers[i], lister->names + length,
                                                 sizeof lister->names - length);
         dlocki_step_add(&search->round, DLOCKI_STEP_ALONE, &query, key->bytes, key->length);
         dlocki_round_run(&search->round);
 
-        length += strlen(query.reply.bytes);
+        const char *names = query.reply.bytes;
+        const bool is_whole = strcmp(names, "=\n") == 0 || strstr(names, "\n=\n") != NULL;
+        lister->has_all_names = lister->has_all_names && is_whole;
+        length += strlen(names);
         if (length > 0 && search->stores.enough > 0) {
             break;   /* its clients are connected to all servers */
         }
@@ -54,6 +59,7 @@ static void dlocki_names_add(dlocki_lister *lister, const dlocki_found_key *key,
                              const dlock_listing *listing)
 {
     const dlocki_audience *audience = lister->search.audience;
+    const dlock_factory *factory = lister->search.round.factory;
     const size_t foreign_count = listing->info.foreign ? 1 : 0;
     const bool has_dlock_clients = listing->holder_count + listing->waiter_count > foreign_count;
     if (!lister->has_names && has_dlock_clients &&
@@ -63,7 +69,11 @@ static void dlocki_names_add(dlocki_lister *lister, const dlocki_found_key *key,
 
     for (size_t i = 0; i < listing->holder_count; i++) {
         dlock_client *holder = &lister->holders[i];
-        dlocki_client_name(lister->names, dlocki_client_factory(reply, holder), holder);
+        const char *id = dlocki_client_factory(reply, holder);
+        dlocki_client_name(lister->names, id, holder);
+
+        const bool is_other = holder->owner[0] != 0 && strncmp(id, factory->id, 16) != 0;
+        holder->dead = lister->has_all_names && is_other && holder->name[0] == 0;
     }
     for (size_t i = 0; i < listing->waiter_count; i++) {
         dlocki_client_name(lister->names, lister->waiters[i].owner + 4, &lister->waiters[i]);

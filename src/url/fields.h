@@ -38,6 +38,7 @@ typedef struct dlocki_url {
     bool is_literal;                          /* while parsing: no percent codes    */
     bool follows_password;                    /* while parsing: see url/options.h   */
     int64_t database;
+    int64_t lease_ms;                         /* of locks that name none; 0 = unset */
     int64_t abstain_ms;                       /* these are as in the config         */
     int64_t fence_keep_ms;
     int64_t connect_timeout_ms;

@@ -153,7 +153,7 @@ TEST(another_name_for_the_prefix_leads_to_ours)
 TEST(a_name_that_is_not_ascii_is_refused_for_that)
 {
     assert_non_null(
-        strstr(dlocki_options_fault(&(dlock_options){.label = "caf\xc3\xa9"}), "ASCII"));
+        strstr(dlocki_options_fault(&(dlock_options){.label = "caf\xc3\xa9"}, 1000), "ASCII"));
 
     assert_null(dlock_open("redis://h", &(dlock_config){.client_name = "caf\xc3\xa9"}, &error));
     assert_non_null(strstr(error.text, "ASCII"));

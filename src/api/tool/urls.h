@@ -50,6 +50,11 @@ DLOCK_DEF bool dlocki_tool_is_quorum(const dlocki_tool_url *url)
     return url->factory.quorums != NULL;
 }
 
+DLOCK_DEF int64_t dlocki_tool_url_lease_ms(const dlocki_tool_url *url)
+{
+    return url->factory.url.lease_ms;
+}
+
 static int dlocki_url_server_count(const dlocki_tool_url *url)
 {
     return dlocki_tool_is_quorum(url) ? url->factory.quorums->count : 1;

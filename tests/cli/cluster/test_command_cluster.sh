@@ -71,7 +71,7 @@ for node in 0 1 2; do
     check "doctor: examines master $node" was_examined $node
     check "doctor: reads the clock of its replica" finds_at $node ok 'replica time'
     check "doctor: names a lease that outlasts its failover" \
-        finds_at $node warning failover 'cluster-node-timeout is 60000, .* lease of 200 s'
+        finds_at $node warning failover 'cluster-node-timeout is 60000, .* lease_ms=200000'
     check "doctor: leaves no key there" has_no_test_keys $node
 done
 check 'doctor: locks wait for the replicas' finds_at 0 ok replicas 'waits for them'

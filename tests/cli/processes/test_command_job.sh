@@ -97,6 +97,15 @@ check '--on-lost ignore: the guard renews the lock' outlasts_lease
 check '--on-lost ignore: and keeps it after a success, as --keep says' \
     until_true 20 eval '[ "$(redis pttl $key)" -gt 100000 ]'
 
+key=lease_of_url
+run 60 "$dlock" -u "$DLOCK_URL?lease_ms=2000" $key sh -c "sleep 2.2; redis-cli -s $socket pttl $key"
+check "the URL's lease_ms is the default lease, and is renewed" \
+    eval 'is "$status" 0 && [ "$(cat "$out")" -gt 0 ] && [ "$(cat "$out")" -le 2000 ]'
+run 60 "$dlock" -u "$DLOCK_URL?lease_ms=2000" --lease 3000 $key redis-cli -s "$socket" pttl $key
+check '--lease overrides it' [ "$(cat "$out")" -gt 2000000 ]
+run 60 "$dlock" -u "$DLOCK_URL?lease_ms=2" $key true
+check 'an invalid one is refused with its limits' eval 'is "$status" 64 && says "from 1000 to"'
+
 # ------------------------------------------------------------------------------------ --max-hold
 
 key=overdue
@@ -128,6 +137,15 @@ with_survivor() {
     until_true 20 says works
 }
 survives() { until_true 30 says 'cannot end process' && outlasts_lease; }
+# fails_with_survivor OPTION...: the command fails, and leaves a process of another user.
+fails_with_survivor() {
+    key=failed$homes$#
+    : >"$work/go"
+    start setpriv --reuid 65534 --regid 65534 --clear-groups --inh-caps +setuid \
+        --ambient-caps +setuid "$work/dlock" --lease 2 --grace 0.1 "$@" "$key" sh -c \
+        'setpriv --reuid 65533 sh -c "while [ -e $work/go ]; do sleep 0.1; done" & exit 3'
+}
+leaves_survivor() { is "$status" 3 && free && says 'has left process' && not says 'has ended'; }
 as_two_users() {
     # LeakSanitizer cannot trace a process that has changed its user.
     export ASAN_OPTIONS=detect_leaks=0
@@ -149,6 +167,13 @@ as_two_users() {
     ends
     check 'a lock that is lost does not wait for a survivor' \
         eval 'is "$status" 75 && says "could not be killed"'
+    fails_with_survivor
+    check "a failed command's survivor keeps the lock held, and is named" survives
+    end TERM
+    check 'TERM ends that wait' leaves_survivor
+    fails_with_survivor --max-hold 2
+    ends
+    check 'so does --max-hold' leaves_survivor
     rm "$work/go"
 }
 if [ "$(id -u)" = 0 ]; then

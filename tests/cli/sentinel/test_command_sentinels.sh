@@ -39,7 +39,7 @@ check 'the default down-after-milliseconds: the default lease is enough' not fin
 ask "$one" sentinel set m down-after-milliseconds 40000 >/dev/null
 doctor "$one,$two,$three"
 check 'a longer down-after-milliseconds: a warning, with a lease that survives' \
-    finds warning 'failover  *down-after-milliseconds is 40000, .* lease of 100 s'
+    finds warning 'failover  *down-after-milliseconds is 40000, .* lease_ms=100000'
 
 doctor "$one"
 check 'one is listed: a warning' reaches 1 3

@@ -171,9 +171,13 @@ doctor
 check "Sentinel's default timer: the default lease is enough" not finds warning failover
 doctor replicas=0
 check 'replicas=0 has the short lease, so it needs a longer one' \
-    eval 'finds warning "failover .*lease of 80 s" && says auto_renew'
+    eval 'finds warning "failover .*lease_ms=80000" && not says expiry_ms'
+doctor 'replicas=0&lease_ms=80000'
+check 'that advice is enough' not finds warning failover
+doctor lease_ms=30000
+check "a short lease in the URL is not" finds warning 'failover .*lease_ms=80000'
 allow "$master" locker -wait && doctor
-check 'so does a user who may not wait' finds warning 'failover .*lease of 80 s'
+check 'so does a user who may not wait' finds warning 'failover .*lease_ms=80000'
 allow "$master" locker +wait
 for sentinel in "$one" "$two" "$three"; do
     ask "$sentinel" sentinel set m down-after-milliseconds 5000 >/dev/null

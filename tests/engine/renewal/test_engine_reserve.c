@@ -23,6 +23,44 @@ static struct call *granted(const dlock_options *options)
 
 /* ------------------------------------------------------------------------------------ grants */
 
+TEST(the_lease_of_the_url_is_renewed_and_gets_no_reserve)
+{
+    for (int listed = 0; listed < 2; listed++) {
+        master_begin_counted(PLAIN "?lease_ms=8000", listed);
+        struct call *call = granted(UNNAMED);
+        assert_stored_for(8000, 0);
+
+        run(LONG);
+        assert_relies_on(call, 8000, 2000);
+        assert_stored_for(8000, 2000);
+        scene_end();
+    }
+}
+
+TEST(the_lease_of_a_call_overrides_that_of_the_url)
+{
+    master_begin_counted(PLAIN "?lease_ms=8000", 1);
+    struct call *call = granted(&(dlock_options){.expiry_ms = 2000});
+    assert_stored_for(2000, 0);
+    run(2000);
+    assert_false(dlock_is_acquired(&call->lock));
+    scene_end();
+}
+
+TEST(a_margin_must_fit_the_lease_of_the_url)
+{
+    dlock_lock lock = DLOCK_INIT;
+    const dlock_options options = {.margin_ms = 25000};
+    assert_no(dlock_acquire(master_begin(PLAIN "?lease_ms=8000", 0), &lock, "k",
+                            &(dlock_options){.margin_ms = 6000}),
+              &lock, DLOCK_ARGUMENT);
+    scene_end();
+
+    master_begin(PLAIN "?lease_ms=90000", 0);
+    (void)granted(&options);
+    scene_end();
+}
+
 TEST(only_a_master_with_replicas_gives_a_reserve)
 {
     static const struct {

@@ -29,22 +29,24 @@ static void note_thread(void)
     atomic_fetch_add(pthread_equal(it.program, pthread_self()) ? &it.at_home : &it.elsewhere, 1);
 }
 
+/* A loss also ends the program's wait for its second lock. */
 static void note_event(const dlock_event *event, void *user)
 {
     (void)user;
     note_thread();
     atomic_fetch_add(&it.lost_events, event->kind == DLOCK_EVENT_LOST);
     atomic_fetch_add(&it.renewed_events, event->kind == DLOCK_EVENT_RENEWED);
+    if (event->kind == DLOCK_EVENT_LOST) {
+        dlock_cancel(&it.second);
+    }
 }
 
-/* Also ends the program's wait for its second lock. */
 static void note_loss(dlock_lock *lock, void *user)
 {
     (void)lock;
     (void)user;
     note_thread();
     atomic_fetch_add(&it.losses, 1);
-    dlock_cancel(&it.second);
 }
 
 static const dlock_options watched = {.on_lost = note_loss};
@@ -112,7 +114,7 @@ TEST(a_lock_without_a_lease_starts_only_the_renewal_thread, LIVE_CLOSED)
     const int before = threads();
     acquire(&it.lock, "k", NULL);
     assert_int_equal(threads(), before + 1);
-    acquire(&it.second, "second", &watched);
+    acquire(&it.second, "second", &(dlock_options){.expiry_ms = LOWERED_MS, .on_lost = note_loss});
     assert_int_equal(threads(), before + 1);
     end();
 }
@@ -201,18 +203,17 @@ TEST(a_break_before_the_subscription_is_noticed_too, LIVE_CLOSED)
 
 static void check_losses_were_reported_at_home(int count)
 {
-    assert_int_equal(atomic_load(&it.losses), count);
     assert_int_equal(atomic_load(&it.lost_events), count);
     assert_int_equal(atomic_load(&it.elsewhere), 0);
 }
 
-TEST(callbacks_wait_for_the_next_call_of_the_program, LIVE_CLOSED)
+TEST(events_wait_for_the_next_call_of_the_program, LIVE_CLOSED)
 {
     begin(state);
-    acquire(&it.lock, "k", &watched);
+    acquire(&it.lock, "k", NULL);
     break_while_sleeping();
     pause_ms(100);   /* for a callback that runs in a wrong thread */
-    assert_int_equal(atomic_load(&it.losses), 0);
+    assert_int_equal(atomic_load(&it.lost_events), 0);
 
     (void)dlock_inspect(it.live->factory, "k", 0, NULL, NULL);
     check_losses_were_reported_at_home(1);
@@ -230,7 +231,7 @@ static void *break_once_the_program_waits(void *unused)
 }
 
 /* The wait polls, because a waiter in the queue would wake up by itself. */
-TEST(callbacks_run_in_the_program_while_it_waits_for_another_lock, LIVE_CLOSED)
+TEST(events_run_in_the_program_while_it_waits_for_another_lock, LIVE_CLOSED)
 {
     const dlock_options waits = {.wait_ms = 10000, .no_queue = true, .retry_delay_ms = 10000};
     begin(state);
@@ -238,7 +239,7 @@ TEST(callbacks_run_in_the_program_while_it_waits_for_another_lock, LIVE_CLOSED)
 
     for (int round = 1; round <= ROUNDS; round++) {
         pthread_t breaker;
-        acquire(&it.lock, "k", &watched);
+        acquire(&it.lock, "k", NULL);
         assert_int_equal(pthread_create(&breaker, NULL, break_once_the_program_waits, NULL), 0);
 
         const int64_t began = now_ms();
@@ -253,11 +254,11 @@ TEST(callbacks_run_in_the_program_while_it_waits_for_another_lock, LIVE_CLOSED)
 }
 
 /* In every second round, the renewer has found the loss before the loop turns again. */
-TEST(callbacks_run_in_the_event_loop_of_the_program, LIVE_CLOSED)
+TEST(events_run_in_the_event_loop_of_the_program, LIVE_CLOSED)
 {
     begin(state);
     for (int round = 1; round <= ROUNDS; round++) {
-        acquire(&it.lock, "k", &watched);
+        acquire(&it.lock, "k", NULL);
         (void)loop_for(it.live->factory, 10);
 
         const int64_t began = now_ms();
@@ -266,7 +267,7 @@ TEST(callbacks_run_in_the_event_loop_of_the_program, LIVE_CLOSED)
         } else {
             assert_true(dlock_break(it.other, "k", 0, NULL));
         }
-        (void)loop_until(it.live->factory, &it.losses, round);
+        (void)loop_until(it.live->factory, &it.lost_events, round);
         assert_took(began, 0, SOON_MS);
         check_losses_were_reported_at_home(round);
         (void)dlock_release(&it.lock);
@@ -274,19 +275,29 @@ TEST(callbacks_run_in_the_event_loop_of_the_program, LIVE_CLOSED)
     end();
 }
 
-TEST(a_later_auto_renew_moves_the_callbacks_to_their_thread, LIVE_CLOSED)
+TEST(a_later_auto_renew_moves_the_events_to_their_thread, LIVE_CLOSED)
 {
     begin(state);
-    acquire(&it.lock, "k", &watched);
+    acquire(&it.lock, "k", NULL);
     const int before = threads();
     acquire(&it.second, "second", &(dlock_options){.auto_renew = true});
     assert_int_equal(threads(), before + 1);
 
     const int at_home = atomic_load(&it.at_home);
     assert_true(dlock_break(it.other, "k", 0, NULL));
-    sleep_until(atomic_load(&it.losses) == 1 && atomic_load(&it.lost_events) == 1);
+    sleep_until(atomic_load(&it.lost_events) == 1);
     end();
     assert_int_equal(atomic_load(&it.at_home), at_home);
+}
+
+TEST(on_lost_runs_in_its_thread_while_the_program_works, LIVE_CLOSED)
+{
+    begin(state);
+    acquire(&it.lock, "k", &watched);
+    assert_true(dlock_break(it.other, "k", 0, NULL));
+    sleep_until(atomic_load(&it.losses) == 1 && atomic_load(&it.lost_events) == 1);
+    end();
+    assert_int_equal(atomic_load(&it.at_home), 0);
 }
 
 int main(void)
