@@ -35,9 +35,8 @@ static void occupy_standard_descriptors(void)
 static void read_lease_of_url(struct settings *settings)
 {
     dlocki_tool_url *url = dlocki_tool_parse_url(settings->url, settings->password_file != NULL);
-    if (url != NULL && dlocki_tool_url_lease_ms(url) > 0 && !settings->names_lease) {
-        settings->lease_ms = dlocki_tool_url_lease_ms(url);
-        settings->names_lease = true;
+    if (url != NULL && dlocki_tool_url_lease_ms(url) > 0) {
+        set_default_lease(settings, dlocki_tool_url_lease_ms(url));
     }
     dlocki_tool_free_url(url);
 }

@@ -206,14 +206,8 @@ static inline int ballot_electorate(const struct ballot *ballot)
     return ballot->known < shown ? shown : (int)dlocki_least(ballot->known, presumed);
 }
 
-/* A minority of the URL's sentinels must also have heard since the library noticed the loss. */
-static inline bool ballot_vouches(const struct ballot *ballot, int within_ms)
+static inline bool tally_vouches(const struct ballot *ballot, struct tally tally)
 {
-    struct tally tally = ballot_tally(ballot, within_ms);
-    if (tally.vouchers < (ballot->listed + 1) / 2) {
-        tally = ballot_tally(ballot, (int)dlocki_least(within_ms, ballot->loss.noticed_ms));
-    }
-
     const int half = (ballot_electorate(ballot) + 1) / 2;
     const bool lists_all = ballot->listed >= ballot_electorate(ballot);
     const bool has_vouchers = tally.vouchers >= half || !(lists_all || ballot->lacks_peers);
@@ -222,14 +216,24 @@ static inline bool ballot_vouches(const struct ballot *ballot, int within_ms)
     return ballot->is_blind || ((has_half || tally.vouchers > half) && !is_doubted);
 }
 
+/* A minority of the URL's sentinels must also have heard since the library noticed the loss. */
+static inline bool ballot_vouches(const struct ballot *ballot, int within_ms)
+{
+    struct tally tally = ballot_tally(ballot, within_ms);
+    if (tally.vouchers < (ballot->listed + 1) / 2) {
+        tally = ballot_tally(ballot, (int)dlocki_least(within_ms, ballot->loss.noticed_ms));
+    }
+    return tally_vouches(ballot, tally);
+}
+
 /* `held_ms` is the time for which a reply has been held back. Old evidence must be from after the
  * loss, and lasts only until the sentinels could call the master down. */
 static inline void ballot_silence_check(const struct ballot *ballot,
                                         const dlocki_replicas *replicas, int held_ms)
 {
-    const bool was_heard =
-        ballot_vouches(ballot, ballot_fresh_ms(ballot)) ||
-        ballot_vouches(ballot, (int)dlocki_most(ballot->down_ms, ELECTORS_HEARD_MS));
+    const int silence_ms = (int)dlocki_most(ballot->down_ms, ELECTORS_HEARD_MS);
+    const bool was_heard = ballot_vouches(ballot, ballot_fresh_ms(ballot)) ||
+                           tally_vouches(ballot, ballot_tally(ballot, silence_ms));
     const bool is_cut_off = !was_heard && !ballot->is_replacing && held_ms >= ELECTORS_VOUCH_MS;
     FUZZ_CHECK((replicas->rejoin_at > ELECTORS_NOW) == is_cut_off);
 

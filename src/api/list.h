@@ -35,17 +35,18 @@ static void dlocki_names_read(dlocki_lister *lister, const dlocki_found_key *key
     dlocki_search *search = &lister->search;
     size_t length = 0;
 
-    lister->has_all_names = true;
+    lister->has_all_names = search->stores.enough == 0;   /* a quorum's client may lack a server */
     for (int i = 0; i < search->stores.count && length + 1 < sizeof lister->names; i++) {
         dlocki_query query = dlocki_names_query(search->stores.numbers[i], lister->names + length,
                                                 sizeof lister->names - length);
         dlocki_step_add(&search->round, DLOCKI_STEP_ALONE, &query, key->bytes, key->length);
         dlocki_round_run(&search->round);
 
-        const char *names = query.reply.bytes;
-        const bool is_whole = strcmp(names, "=\n") == 0 || strstr(names, "\n=\n") != NULL;
+        dlocki_part names = dlocki_part_of(query.reply.bytes);
+        const bool is_whole = dlocki_strip(&names, "", " =\n");
         lister->has_all_names = lister->has_all_names && is_whole;
-        length += strlen(names);
+        length += dlocki_length(names);
+        lister->names[length] = 0;
         if (length > 0 && search->stores.enough > 0) {
             break;   /* its clients are connected to all servers */
         }
@@ -72,8 +73,8 @@ static void dlocki_names_add(dlocki_lister *lister, const dlocki_found_key *key,
         const char *id = dlocki_client_factory(reply, holder);
         dlocki_client_name(lister->names, id, holder);
 
-        const bool is_other = holder->owner[0] != 0 && strncmp(id, factory->id, 16) != 0;
-        holder->dead = lister->has_all_names && is_other && holder->name[0] == 0;
+        const bool is_unheard = strstr(reply, "\nu") != NULL && strncmp(id, factory->id, 16) != 0;
+        holder->dead = is_unheard && lister->has_all_names && holder->name[0] == 0;
     }
     for (size_t i = 0; i < listing->waiter_count; i++) {
         dlocki_client_name(lister->names, lister->waiters[i].owner + 4, &lister->waiters[i]);

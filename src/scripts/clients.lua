@@ -7,6 +7,7 @@
 --   s owner seat+1 lease label     a sharer; 0 for a reader
 --   w owner kind waited is_dead    a waiter, in the order of the queue
 --   a owner id                     the factory that has adopted one of those holders
+--   u                              the exclusive holder's factory has no subscription
 -- The sharers and waiters that this user may not read are left out.
 local first_seat, most = string.match(ARGV[1], '(%d+) (%d+)')
 local function inspect(ARGV)  -- luacheck: no unused args
@@ -43,6 +44,8 @@ local function with_adopters()
   for _, owner in ipairs(holders) do
     if adopters[owner] then add('a %s %s', owner, adopters[owner]) end
   end
+  local id = holder and (adopters[holder] or string.sub(holder, 5, 20))
+  if id and tonumber(read('PUBSUB', 'NUMSUB', 'dlock:' .. id)[2]) == 0 then add('u') end
   return lines
 end
 if not now then return with_adopters() end

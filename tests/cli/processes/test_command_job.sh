@@ -103,6 +103,8 @@ check "the URL's lease_ms is the default lease, and is renewed" \
     eval 'is "$status" 0 && [ "$(cat "$out")" -gt 0 ] && [ "$(cat "$out")" -le 2000 ]'
 run 60 "$dlock" -u "$DLOCK_URL?lease_ms=2000" --lease 3000 $key redis-cli -s "$socket" pttl $key
 check '--lease overrides it' [ "$(cat "$out")" -gt 2000000 ]
+run 60 "$dlock" -u "$DLOCK_URL?lease_ms=2000" --max-hold 0.5 $key sh -c 'trap "" TERM; sleep 600'
+check 'it sets the default grace period too' says 'grace period of 0.5s'
 run 60 "$dlock" -u "$DLOCK_URL?lease_ms=2" $key true
 check 'an invalid one is refused with its limits' eval 'is "$status" 64 && says "from 1000 to"'
 

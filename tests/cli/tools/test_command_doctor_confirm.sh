@@ -176,8 +176,10 @@ doctor 'replicas=0&lease_ms=80000'
 check 'that advice is enough' not finds warning failover
 doctor lease_ms=30000
 check "a short lease in the URL is not" finds warning 'failover .*lease_ms=80000'
+run 60 "$dlock" doctor -u "$DLOCK_URL?lease_ms=2000"
+check 'a server without sentinels has no failover to outlast' not finds warning failover
 allow "$master" locker -wait && doctor
-check 'so does a user who may not wait' finds warning 'failover .*lease_ms=80000'
+check 'a user who may not wait needs a longer one too' finds warning 'failover .*lease_ms=80000'
 allow "$master" locker +wait
 for sentinel in "$one" "$two" "$three"; do
     ask "$sentinel" sentinel set m down-after-milliseconds 5000 >/dev/null

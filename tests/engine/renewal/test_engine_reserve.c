@@ -47,6 +47,17 @@ TEST(the_lease_of_a_call_overrides_that_of_the_url)
     scene_end();
 }
 
+TEST(a_quorum_refuses_a_lease_in_the_url_that_it_could_never_grant)
+{
+    dlock_error error;
+    assert_null(dlock_open("redis://a redis://b?lease_ms=30001", NULL, &error));
+    assert_mentions(error.text, "from 1000 to its abstain_ms, which is 30000");
+
+    dlock_factory *factory = dlock_open("redis://a redis://b?lease_ms=30000", NULL, &error);
+    assert_non_null(factory);
+    dlock_close(factory);
+}
+
 TEST(a_margin_must_fit_the_lease_of_the_url)
 {
     dlock_lock lock = DLOCK_INIT;

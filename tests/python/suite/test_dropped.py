@@ -110,6 +110,9 @@ def warnings_of(work, keys):
     "(lambda: locks.acquire(key))()",
     "locks.acquire_all(['other' + key, key])",
     "if not locks.acquire_all([key]): fails()",
+    "locks.acquire_all(map(str, [key]))",
+    "locks.acquire({}.update(a=1) or key)",
+    "list(map(locks.acquire, [key]))",
     "await locks.acquire_async(key)",
     "if not await locks.acquire_async(\n        key): fails()",
     "await locks.acquire_all_async(['other' + key, key])",
@@ -119,6 +122,7 @@ def warnings_of(work, keys):
     "if locks.lock(key).acquire(blocking=False): pass",
     "is_held = locks.lock(key).acquire(timeout=1)",
     "return locks.lock(key).acquire()",
+    "return locks.lock(key).acquire(**{'timeout': 1})",
 ], ids=lambda form: form[:60])
 def test_a_line_that_drops_its_lock_raises_and_releases_it(locks, server, form):
     work = compiled(form, locks)
@@ -167,7 +171,11 @@ def test_a_lock_that_was_stored_or_passed_on_is_released(locks, server, form):
     "caches(key); caches(key).release(); caches.cache_clear()",
     "cache = Cache(); cache.get(key); cache.get(key).release()",
     "assert locks.lock(key)",
-    "list(map(dlock.Lock.release, map(locks.acquire, [key])))",
+    "mutex = locks.lock(key); mutex.acquire(*[True], **{}); mutex.release()",
+    "mutex = locks.lock(key); dlock.Mutex.acquire(*[mutex]); mutex.release()",
+    "mutex = locks.lock(key); dlock.Mutex.acquire(mutex, **{}); mutex.release()",
+    "mutex = locks.lock(key); functools.partial(mutex.acquire)(*[]); mutex.release()",
+    "take = functools.cache(lambda: locks.acquire(key)); take(); take().release()",
     "with contextlib.suppress(dlock.Busy), locks.acquire(key): locks.acquire(key)",
     "with locks.acquire(key): locks.lock(key).acquire(blocking=False)",
     "mutex = locks.lock(key); mutex.acquire(); mutex.release()",
