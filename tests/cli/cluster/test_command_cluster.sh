@@ -87,7 +87,7 @@ ask 3 config set cluster-replica-no-failover yes >/dev/null
 run 120 "$dlock" doctor -u "redis://:hunter2@$(address_of 3)"
 ask 3 config set cluster-replica-no-failover no >/dev/null
 check 'doctor: a replica that never takes over: no lease for its master' \
-    is "$(grep -c 'cluster-replica-no-failover' "$out") $(grep -c 'lease of' "$out")" '1 2'
+    is "$(grep -c 'cluster-replica-no-failover' "$out") $(grep -c 'lease_ms=' "$out")" '1 2'
 check 'doctor, a plain URL: recommends redis+cluster://' eval 'finds warning url && was_examined 2'
 run 120 "$dlock" doctor '{tag}'
 check 'doctor, a prefix with a hash tag: one test lock' is "$(grep -c ' acquired and ' "$out")" 1
@@ -161,9 +161,9 @@ ask 0 config set cluster-announce-hostname localhost >/dev/null
 run 120 "$dlock" doctor -u "redis+cluster://:hunter2@$(address_of 0)"
 check 'doctor: slots without a master' finds problem 'cluster  *no working master for [0-9]*'
 check 'doctor: two masters: no lease, but the reason' \
-    eval 'finds_at 0 warning failover "three masters" && ! says "lease of"'
+    eval 'finds_at 0 warning failover "three masters" && ! says lease_ms='
 check 'doctor: two masters: the lease for a managed service' \
-    finds_at 0 warning failover 'managed service .* lease .* plus 20 s'
+    finds_at 0 warning failover 'managed service .* lease_ms .* plus 20 s'
 check 'doctor: ignores a host name that locks do not use' \
     eval 'finds_at 0 ok role && ! says localhost'
 ask 0 config set cluster-preferred-endpoint-type hostname >/dev/null
