@@ -428,11 +428,14 @@ static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
         acks->kept[i].confirmed = waited->replicas;
     }
 
+    /* A count may have found a replica for which this WAIT has not asked. */
+    const bool awaits_more =
+        waited->replicas >= acks->asked_for && waited->replicas < acks->replicas.wanted;
     if (node->factory->electors == NULL || waited->kind == DLOCKI_VERDICT_LATER) {
         cause = dlocki_wait_cause(waited->cause);
     } else if (dlocki_wait_is_missing(node->factory, waited)) {
         dlocki_replicas_turn_off(&acks->replicas, DLOCKI_NEVER);
-    } else {
+    } else if (!awaits_more) {
         dlocki_replicas_confirm(&acks->replicas, waited->replicas, node->factory->now);
         dlocki_recount_after_miss(node);
     }

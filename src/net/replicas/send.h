@@ -99,13 +99,17 @@ static bool dlocki_wait_gathers(dlocki_node *node)
     return is_crowded && factory->now - acks->kept->flight.sent_at < factory->replicas_timeout_ms;
 }
 
-/* Sends one WAIT for all writes so far. A count under way may still change what is wanted. */
+/* Sends one WAIT for all writes so far. It waits for a count only while a replica is missing. If
+ * another count finds a further replica, a second WAIT follows. */
 static void dlocki_wait_request(dlocki_node *node)
 {
     dlocki_acks *acks = node->acks;
     dlocki_link *link = &node->link;
     const int wanted = dlocki_replicas_wanted(node);
-    if (acks->asked || acks->is_counting) {
+    const bool is_complete =
+        wanted > 0 && dlocki_replicas_state(&acks->replicas, node->factory->now) ==
+                          DLOCKI_REPLICAS_COMPLETE;
+    if (acks->asked || (acks->is_counting && !is_complete)) {
         return;
     }
 
@@ -119,6 +123,7 @@ static void dlocki_wait_request(dlocki_node *node)
 
     acks->needed = false;
     acks->asked = true;
+    acks->asked_for = wanted;
     acks->asked_at = node->factory->now;
 
     dlocki_put_frame(&link->out, '*', 3);

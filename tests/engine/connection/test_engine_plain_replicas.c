@@ -83,6 +83,30 @@ TEST(a_replica_that_joins_is_waited_for_after_the_next_count)
     scene_end();
 }
 
+TEST(a_count_that_is_due_costs_no_round_trip)
+{
+    master_begin_counted(PLAIN, 1);
+    the_world.latency_ms = SETTLE;
+    assert_int_equal(acquire_ms(ONCE), 2 * SETTLE);
+    run(RECOUNT);
+    assert_int_equal(acquire_ms(ONCE), 2 * SETTLE);
+    assert_int_equal(seen_count(COUNTS), 1);
+    run(SECOND);
+    scene_end();
+}
+
+/* The first WAIT was sent before the count's reply, and asks for only one replica. */
+TEST(a_replica_that_the_count_finds_gets_its_own_wait)
+{
+    master_begin_counted(PLAIN, 1);
+    run(RECOUNT);
+    replicas_set(2, 1);
+    const int64_t span_ms = acquire_ms(ONCE);
+    assert_int_equal(seen_count(WAIT), 2);
+    assert_in_range(span_ms, 0, SECOND + PAUSE);
+    scene_end();
+}
+
 TEST(a_user_without_the_rights_waits_for_no_replica)
 {
     enum { NO_INFO, NO_INFO_ON_REDIS_6, NO_WAIT, SCENES };
