@@ -4,8 +4,8 @@
 # - The random suites get 500 seeds, under ASan. One test drops 500 handles instead of a
 #   million. Only clang compiles most variants of the header.
 # - The model of a server is compared with a real one in 1,000 sequences.
-# - `lint` runs clang-tidy and shellcheck on the files that differ from the last release. It leaves
-#   gcc's optimizer to the release programs where it can.
+# - `lint` runs clang-tidy and shellcheck on the files that differ from the commit LINTED. It
+#   leaves gcc's optimizer to the release programs where it can.
 # - The simulator runs 400 plain lives, 120 with TLS, 100 with one address, 100 with five servers,
 #   40 with a hot key, 200 with one fault, and 300 of each other kind. A third of those with
 #   restarts have TLS.
@@ -60,10 +60,12 @@ SIM_KINDS := --quorum=3 --cluster --shared --sentinels --names
 SLOW_ENGINE := $(filter test_engine_%,$(LONG_TESTS)) \
     $(addprefix test_engine_,tls told random renew)
 
+# CI has passed on this commit. Name a later such commit when the linters take too long.
+LINTED := a93eefb0
+
 # For the release programs here, gcc -O2 already compiles the header without TLS, with fatal
 # warnings: as C (sim), and as C++ (bench/quick).
-CHECK_LINT := $(MAKE) --no-print-directory lint LINT_OPTIMIZED=c99-tls \
-    SINCE=$(lastword $(file <tests/releases/commits.txt))
+CHECK_LINT := $(MAKE) --no-print-directory lint LINT_OPTIMIZED=c99-tls SINCE=$(LINTED)
 
 CHECK_COMPUTING := \
     --computing 'lint MAKEFLAGS=' 'lint: $(CHECK_LINT)' \
