@@ -301,6 +301,22 @@ TEST(a_young_master_with_a_backlog_counts_as_having_a_replica)
     }
 }
 
+/* The masters vouch by pongs from just before the partition. */
+TEST(that_replica_is_not_forgotten_when_the_masters_vouch)
+{
+    (void)begin(NULL, PONGS, PONGS);
+    cluster.nodes[HEIR].master = &cluster.nodes[SEED];
+    replication = (struct model_replication){NULL, 0, 140};
+    world_switches(on(HOME))->had_replicas = true;
+    silence_the_replica();
+    expect(true);
+
+    contacts[SEED] = contacts[TARGET] = OWES_PONG;
+    run(1000);
+    expect(false);
+    servers_end();
+}
+
 static int64_t ping_at;
 
 static void stalled_bus_run(struct world *world)
