@@ -6,7 +6,7 @@
  *
  * - one that ends within 2 s;
  * - that of an acquire whose wait_ms has ended, because no call fails for want of a replica;
- * - one from a connection to the old master that has never counted the replica.
+ * - one from a connection to the old master whose first count came after the replica had left.
  *
  * confirmation.c applies these excuses. The numbers are repeated here, as there. */
 #include "stress/sim/checks/confirmation.h"
@@ -24,7 +24,7 @@ static void note_count(const struct world *world, struct socket *socket)
 {
     if (world->managed.moved_at == 0) {
         socket->saw_replica = true;
-    } else if (socket->saw_replica && socket->missed_at == 0) {
+    } else if (socket->missed_at == 0) {
         socket->missed_at = world->now;
     }
 }
@@ -57,7 +57,7 @@ static bool has_never_seen_replica(const struct client *client)
         const struct socket *socket = &world->sockets[i];
         if (socket->open && socket->client == client->number &&
             socket->route.role == ROLE_COMMANDS) {
-            return socket->server == OLD_MASTER && !socket->saw_replica;
+            return socket->server == OLD_MASTER && !socket->saw_replica && socket->missed_at != 0;
         }
     }
     return false;
