@@ -175,8 +175,7 @@ static int64_t call_deferred_at(const struct hand *hand)
 }
 
 /* The second begins when the client reads the reply. A fault can delay that until wait_ms ends, and
- * can make each of the three round trips as long as a timeout. The library measures them from when
- * it queues a command, which may first wait for the reply to another call's. */
+ * can make each of the three round trips as long as a timeout. */
 int64_t deferred_wait_us(const struct hand *hand)
 {
     const struct world *world = hand->client->world;
@@ -189,9 +188,7 @@ int64_t deferred_wait_us(const struct hand *hand)
     if (is_hindered(world, hand, deferred_at)) {
         read_us = most(read_us, hand->options.wait_ms * MS) + 3 * TIMEOUT_US;
     }
-
-    const int64_t queued_us = hand->client->hand_count > 1 ? 3 * longest_trip_us(world) : 0;
-    return read_us + PERIOD_US + REPLY_US + 4 * longest_trip_us(world) + queued_us;
+    return read_us + PERIOD_US + REPLY_US + 4 * longest_trip_us(world);
 }
 
 void judge_deferred_acquire(struct world *world, const struct hand *hand, int code)
