@@ -780,6 +780,14 @@ void note_time(const measured &ours, const measured &floor, int which)
     }
 }
 
+/* A round has 25 scripts, and Lua's collector runs once in 50. So it would meet the same batches in
+ * every round, and the number of scripts at the start would move the median by up to 12 %. With one
+ * more script in each round, it meets all batches in turn. */
+void shift_collector(redisContext *context)
+{
+    freeReplyObject(redisCommand(context, "EVAL %s 0", "return 0"));
+}
+
 bool measure_server(const bench::server &server)
 {
     scene all(server);
@@ -791,6 +799,7 @@ bool measure_server(const bench::server &server)
     double start = bench::now_seconds();
     for (int round = 0; bench::now_seconds() - start < TIMED_SECONDS; round++) {
         progress.show("the server's time");
+        shift_collector(all.context());
         for (int i = 0; i < WAYS; i++) {
             int way = (round + i) % WAYS;
             if (!run_batch(&all, way, &of[way])) {
