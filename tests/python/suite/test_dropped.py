@@ -1,4 +1,5 @@
-"""A line that drops its lock at once raises. Any other dropped lock is released with a warning."""
+"""A line that drops its lock at once raises, or keeps the lock if dlock learns of that too late.
+Any other dropped lock is released with a warning."""
 import _thread
 import asyncio
 import contextlib
@@ -15,6 +16,7 @@ from support import PATIENCE, until
 
 ROUNDS = 70  # CPython rewrites the instructions that it runs often
 RELEASED = "A garbage-collected lock was released: use `with`."
+KEPT = "This line drops its lock, which stays held until locks.close() or the exit: use `with`."
 
 HELPERS = """
 def returns(key): return locks.acquire(key)
@@ -42,6 +44,21 @@ def caches(key): return locks.acquire(key)
 class Cache:
     @functools.cache
     def get(self, key): return locks.acquire(key)
+def passes(function): return lambda *arguments: function(*arguments)
+cached_through_wrapper = functools.cache(passes(returns))
+class Job:
+    def update(self, key): return locks.acquire(key)
+    @staticmethod
+    @(lambda function: lambda key: function(key))
+    def extend(key): return returns(key)
+    async def extendleft(self, key): return await locks.acquire_async(key)
+class Alias:
+    update = locks.acquire
+    extend = locks.acquire_all
+    extendleft = locks.acquire_async
+def returns_release(key): return locks.acquire(key).release
+async def returns_pending(key): return locks.acquire_async(key)
+def tries_mutex(key): return functools.partial(locks.lock(key).acquire, timeout=1)()
 def ignores(lock): pass
 def stream(lock):
     with lock:
@@ -113,6 +130,20 @@ def warnings_of(work, keys):
     "locks.acquire_all(map(str, [key]))",
     "locks.acquire({}.update(a=1) or key)",
     "list(map(locks.acquire, [key]))",
+    "Job().update(key)",
+    "if Job().update(key) is None: fails()",
+    "Job.extend(key)",
+    "await Job().extendleft(key)",
+    "locks.acquire(key).release",
+    "if locks.acquire(key).release: pass",
+    "if locks.acquire_all([key]).release_async is None: fails()",
+    "if not returns_release(key): fails()",
+    "if None is locks.acquire(key): fails()",
+    "if False == locks.acquire(key): fails()",
+    "if locks.acquire(key) == 'OK': pass",
+    "if locks.acquire(key) != 0: pass",
+    "locks.acquire(key) if key else fails()\nfor _ in key: ignores(key)",
+    "await (await returns_pending(key))",
     "await locks.acquire_async(key)",
     "if not await locks.acquire_async(\n        key): fails()",
     "await locks.acquire_all_async(['other' + key, key])",
@@ -133,6 +164,38 @@ def test_a_line_that_drops_its_lock_raises_and_releases_it(locks, server, form):
 
 
 @pytest.mark.parametrize("form", [
+    "functools.partial(locks.lock(key).acquire)()",
+    "if not tries_mutex(key): fails()",
+    "functools.partial(dlock.Mutex.acquire, locks.lock(key))(timeout=1)",
+    "all(map(dlock.Mutex.acquire, map(locks.lock, [key])))",
+    "Alias.update(key)",
+    "Alias.extend([key + '2', key])",
+    "await Alias.extendleft(key)",
+    "passes(returns)(key)",
+    "caches.__wrapped__(key)",
+    "if list(map(locks.acquire, [key])): pass",
+    "kind = locks.acquire(key).__class__",
+])
+def test_a_lock_whose_drop_shows_too_late_stays_held_until_the_close(locks, server, form):
+    """Until the drop, dlock cannot rule out that something stores the lock."""
+    keys = [f"key{number}:" for number in range(ROUNDS)]
+    given = warnings_of(compiled(form, locks), keys)
+    assert {(str(each.message), each.filename) for each in given} == {(KEPT, "<string>")}
+    assert all(map(locks.locked, keys))
+
+    locks.close()
+    until(server.is_free)
+
+
+def test_a_kept_lock_still_reports_its_loss(locks, server):
+    lost = queue.SimpleQueue()
+    with pytest.warns(RuntimeWarning, match="stays held"):
+        functools.partial(locks.lock("key", lease=0.5, on_lost=lost.put).acquire)()
+    server("del", "key")
+    assert lost.get(timeout=PATIENCE).key == "key"
+
+
+@pytest.mark.parametrize("form", [
     "lock = locks.acquire(key); del lock",
     "if lock := locks.acquire(key): lock = None",
     "lock = locks.acquire(key) or None",
@@ -145,7 +208,7 @@ def test_a_line_that_drops_its_lock_raises_and_releases_it(locks, server, form):
     "with contextlib.suppress(dlock.Busy): held = [locks.acquire(key) for _ in 'ab']",
     "with contextlib.suppress(KeyError): locks.acquire(key), fails()",
     "with contextlib.suppress(AttributeError): locks.acquire(key).misspelt",
-    "with contextlib.suppress(TypeError): locks.acquire(key) < 1",
+    "with contextlib.suppress(TypeError): locks.acquire(key) + 1",
     "held = []; held.extend(map(locks.acquire, [key])); held.clear()",
     "held = {}; held.update(zip('aa', map(locks.acquire, [key, key + '2'])))",
     "box = [[]]\nfor _ in [0, box[0]]: box.pop().extend(map(locks.acquire, [key])); break",
@@ -154,6 +217,8 @@ def test_a_line_that_drops_its_lock_raises_and_releases_it(locks, server, form):
     "await asyncio.wait([asyncio.ensure_future(awaits(key))])",
     "stores_mutex(key)",
     "mutex = locks.lock(key); mutex.acquire(); del mutex",
+    "take = functools.partial(locks.lock(key).acquire); take(); del take",
+    "release = returns_release(key); del release",
 ])
 def test_a_lock_that_was_stored_or_passed_on_is_released(locks, server, form):
     keys = [f"key{number}:" for number in range(ROUNDS)]
@@ -168,6 +233,15 @@ def test_a_lock_that_was_stored_or_passed_on_is_released(locks, server, form):
     "lock = logs(key)\nif lock: lock.release()",
     "held = []\nheld.extend(\n    map(returns, [key]))\nheld[0].release()",
     "held = []\neach = map(locks.acquire, [key])\nheld.extend(each)\nheld[0].release()",
+    "held = []; held.extend(map(Job().update, [key])); held[0].release()",
+    "held = []; (lambda: held.extend(map(locks.acquire, [key])))(); held[0].release()",
+    "Job().update(key).release()",
+    "with Alias.update(key): pass",
+    "release = locks.acquire(key).release\nif release: release()",
+    "if release := returns_release(key): release()",
+    "(returns_release(key) or fails)()",
+    "with contextlib.ExitStack() as stack: stack.callback(locks.acquire(key).release)",
+    "with locks.acquire(key) if key else fails():\n    for _ in key: ignores(key)",
     "caches(key); caches(key).release(); caches.cache_clear()",
     "cache = Cache(); cache.get(key); cache.get(key).release()",
     "assert locks.lock(key)",
