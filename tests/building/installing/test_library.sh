@@ -22,7 +22,7 @@ sample() { # LANGUAGE
 cd "$user" || exit 1
 # A scoped handle makes the header's inline code call the library.
 first_program | sed "/^#define DLOCK_IMPLEMENTATION/d; s|redis://[^\"]*|unix://$socket|
-    s/dlock_lock lock = DLOCK_INIT/DLOCK_SCOPED(lock)/; /dlock_release/,/^    }/d" >program.c
+    s/dlock_lock lock = DLOCK_INIT/DLOCK_SCOPED(lock)/; /dlock_release/d" >program.c
 sample lua >program.lua
 sample cmake >CMakeLists.txt
 sample meson >meson.build

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs the guide's samples for PostgreSQL and etcd. `make matrix` runs it, because both come from
+# Runs the recipes' samples for PostgreSQL and etcd. `make matrix` runs it, because both come from
 # conda-forge: Debian's packages would start servers for the whole machine.
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/harness/shell/checks.sh
@@ -9,7 +9,7 @@ postgresql=$(sh tools/packages/conda.sh postgresql 18.6) &&
 PATH=${postgresql%/*}:${etcd%/*}:$PATH
 
 sample() { # LANGUAGE
-    sed -n '/^## When another lock is better/,$p' docs/guide.md |
+    sed -n '/^## When another lock is better/,$p' docs/recipes.md |
         awk -v language="$1" '/^```/ { on = $0 == "```" language; next } on'
 }
 

@@ -137,6 +137,10 @@ fastest_rivals() { measured library | grep -v '^dlock' | sort -t '|' -k 2rn; }
 states README.md 'rate of dlock' "$(measured library | cell 'dlock|' 2) acquisitions"
 states README.md 'rate of the fastest rival' "$(fastest_rivals | head -n 1 | cell . 2)"
 
+with_replica() { as_one_line docs/performance.md | sed -n "s/.*Under Sentinel, $1.*/\\1/p"; }
+states README.md 'rate with a replica' "$(with_replica '[^.]* dlock makes \([0-9]*\)')"
+states README.md 'rates without waiting for it' "$(with_replica '.* make \([0-9]* to [0-9]*\),')"
+
 labels() { grep -o '>[a-z-]\+<' docs/hand-offs.svg | tr -d '><'; }
 measured_of_shown() { measured library | grep "$(labels | sed 's/.*/^&|/')"; }
 none "the README's picture has the two fastest rivals" \

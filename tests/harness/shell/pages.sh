@@ -23,15 +23,19 @@ first_program() {
         sed 's/puts(".*")/printf("acquired, fence %lld\\n", (long long)dlock_fence(\&lock))/'
 }
 
-# readme_session TARGET: the README's block that runs this target of make, with its output.
-readme_session() { sed -n "/^\$ make $1 /,/^\`\`\`\$/p" "$top/README.md" | sed '$d'; }
-readme_command() { readme_session "$1" | sed -n 's/^\$ //p' | grep . || echo 'exit 99'; }
+# session PAGE TARGET: the page's block that runs this target of make, with its output.
+session() { sed -n "/^\$ make $2 /,/^\`\`\`\$/p" "$top/$1" | sed '$d'; }
 
-# says_as_in_readme TARGET: the last run printed each line of that block, apart from numbers and
+# shown_command PAGE TARGET: the command of that block. It fails unless the README has it too.
+shown_command() {
+    session "$@" | sed -n 's/^\$ //p' | grep -xF "$(block README.md "make $2 ")" || echo 'exit 99'
+}
+
+# says_as_shown PAGE TARGET: the last run printed each line of that block, apart from numbers and
 # keys. What follows a second comma or a semicolon depends on the faults that a short run has met.
-says_as_in_readme() {
+says_as_shown() {
     outline <"${out:?}" >"${work:?}/printed"
-    readme_session "$1" | sed 1d | outline >"$work/shown"
+    session "$@" | sed 1d | outline >"$work/shown"
     [ -s "$work/shown" ] && ! grep -vxFf "$work/printed" "$work/shown"
 }
 outline() { sed 's/key-[0-9a-f]*/KEY/; s/[0-9][0-9.]*/N/g; s/^ *//; s/;.*//' | cut -d , -f 1,2; }

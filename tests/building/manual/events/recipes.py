@@ -11,6 +11,7 @@ from programs import (c_driver, c_sample, container, crontab, example, man, pyth
                       rival, shell, unit)
 
 GUIDE = "docs/guide.md"
+TASKS = "docs/recipes.md"
 HOLDERS = "docs/holders.md"
 CONTAINERS = "docs/containers.md"
 
@@ -40,16 +41,16 @@ RECIPES = [
     Recipe("guide, wait in a shell", JOB, WAITS, shell(GUIDE, "Wait for a lock"), **COMMAND),
     Recipe("guide, retry", JOB, FAILS, c_sample(GUIDE, "Retry and cancel")),
     Recipe("guide, block", JOB, FAILS, c_sample(GUIDE, "Release at the end of a block")),
-    Recipe("guide, asynchronous", SHORT, WAITS, c_driver("Acquire asynchronously", "mail")),
+    Recipe("guide, asynchronous", SHORT, WAITS, c_driver(GUIDE, "Acquire asynchronously", "mail")),
     Recipe("guide, long work", JOB, FAILS, c_sample(GUIDE, "Do long work")),
-    Recipe("guide, cron", ONCE, SKIPS, crontab(GUIDE, "Run a cron job on one host"), **COMMAND),
-    Recipe("guide, once in a shell", ONCE, WAITS, shell(GUIDE, "Run a job once"), **COMMAND),
-    Recipe("guide, once a night", ONCE, WAITS, crontab(GUIDE, "Run a job once"), **COMMAND),
-    Recipe("guide, once", ONCE, WAITS, c_sample(GUIDE, "Run a job once")),
-    Recipe("guide, leader", SERVICE, WAITS, c_sample(GUIDE, "Elect a leader", "-DIN_STEPS")),
-    Recipe("guide, reenter", JOB, WAITS, shell(GUIDE, "Lock again inside a lock"), **COMMAND),
-    Recipe("guide, hang-up", JOB, WAITS, c_driver("When a client hangs up", "hang_up")),
-    Recipe("guide, daemon", SERVICE, FAILS, c_sample(GUIDE, "Become a daemon", "-DIN_STEPS")),
+    Recipe("guide, cron", ONCE, SKIPS, crontab(TASKS, "Run a cron job on one host"), **COMMAND),
+    Recipe("guide, once in a shell", ONCE, WAITS, shell(TASKS, "Run a job once"), **COMMAND),
+    Recipe("guide, once a night", ONCE, WAITS, crontab(TASKS, "Run a job once"), **COMMAND),
+    Recipe("guide, once", ONCE, WAITS, c_sample(TASKS, "Run a job once")),
+    Recipe("guide, leader", SERVICE, WAITS, c_sample(TASKS, "Elect a leader", "-DIN_STEPS")),
+    Recipe("guide, reenter", JOB, WAITS, shell(TASKS, "Lock again inside a lock"), **COMMAND),
+    Recipe("guide, hang-up", JOB, WAITS, c_driver(TASKS, "When a client hangs up", "hang_up")),
+    Recipe("guide, daemon", SERVICE, FAILS, c_sample(TASKS, "Become a daemon", "-DIN_STEPS")),
 
     Recipe("python, first sample", JOB, FAILS, python_sample("Python")),
     Recipe("python, Django", ONCE, FAILS, python("A Django view", "django")),
