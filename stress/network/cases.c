@@ -179,7 +179,7 @@ static void name_twice(const struct scene *scene)
 enum { CONTROL = 0x100, LATE = 0x200 };
 
 /* The far side fails over long before the timeout that dlock has seen, which is a window of
- * docs/set-ups.md. Under Sentinel, the lease outlasts that window. A cluster's window has no fixed
+ * protocol.md. Under Sentinel, the lease outlasts that window. A cluster's window has no fixed
  * length, because its master pings a random node each second. It ends 6.5 s after that master has
  * pinged the other masters. The rival starts only then, and so does a LATE failover. */
 static void outlast_cluster_window(void)
@@ -199,7 +199,7 @@ static bool is_control(const struct scene *scene)
 }
 
 /* A new replica can confirm nothing for a second, although it is connected. A client that meets it
- * then goes on without it for a while, and its promotion is a window of docs/set-ups.md. */
+ * then goes on without it for a while, and its promotion is a window of protocol.md. */
 static void open_group(const struct scene *scene)
 {
     stage_open_group(layout_of(scene), is_control(scene));

@@ -114,7 +114,7 @@ void stage_time_out_master(void);
 
 /* Call this before the network heals. The master's sentinel can otherwise hear its peers before it
  * learns of the failover, and a client that asks no other sentinel then gets a lock from the old
- * master. That is a window of docs/set-ups.md, and this step ends it. If the URL lists all
+ * master. That is a window of protocol.md, and this step ends it. If the URL lists all
  * sentinels, there is no such window, and the step does nothing. */
 void stage_inform_lone_sentinel(void);
 

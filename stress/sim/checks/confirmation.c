@@ -47,7 +47,7 @@ enum {
     REJOIN_US = 5000000   /* after that, a connection trusts no elector for this time */
 };
 
-/* The lengths that docs/set-ups.md names. */
+/* The lengths that docs/contributing/protocol.md names. */
 enum {
     SENTINEL_RESET_US = 3000000,
     CLUSTER_RESET_US = 1500000,   /* plus half of the node timeout */
