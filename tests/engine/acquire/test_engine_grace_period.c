@@ -97,6 +97,21 @@ TEST(a_short_wait_for_a_lock_that_is_back_ends_soon_after_the_second)
     servers_end();
 }
 
+TEST(one_late_reply_does_not_lengthen_a_short_wait)
+{
+    enum { LATE = 300 };
+    holder_on(&single, PLAIN);
+    crash(&single);
+    struct call *first = crowd_acquire(&the_crowd, RIVAL, "other", ONCE);
+    run(2 * SETTLE);
+    several_fault(0, FAULT_DELAY, ASK)->delay_ms = LATE;
+    struct call *call = ask_for(RIVAL, WITH(.wait_ms = LATE + SETTLE));
+
+    assert_succeeds(GRACE, first);
+    assert_fails(DLOCKI_DEFERRED_MS + 2 * SETTLE, call, DLOCK_TIMEOUT);
+    servers_end();
+}
+
 TEST(a_writer_does_not_queue_until_all_readers_can_be_back)
 {
     struct call *late = holder_on(&single, LONG(.holders = DLOCK_SHARED));
