@@ -177,6 +177,24 @@ TEST(a_grant_and_an_extend_wait_for_the_replica)
     }
 }
 
+/* Their replies look like that of an ask which finds a hand-off. */
+TEST(a_new_grant_without_a_fence_or_of_a_second_seat_needs_no_extend)
+{
+    static const dlock_options kinds[] = {{.expiry_ms = LEASE, .no_fence = true, .label = "job"},
+                                          {.expiry_ms = LEASE, .holders = 2}};
+    for (size_t i = 0; i < COUNT(kinds); i++) {
+        master_begin_counted(PLAIN, 1);
+        if (kinds[i].holders > 0) {
+            holder_in(0, &kinds[i]);
+            the_world.log_count = 0;
+        }
+        holder_in(0, &kinds[i]);
+        assert_int_equal(seen_count(WAIT), 1);
+        assert_int_equal(seen_count(EXTEND), 0);
+        scene_end();
+    }
+}
+
 TEST(a_grant_that_the_master_dies_with_does_not_count)
 {
     master_begin_counted(PLAIN, 1);
