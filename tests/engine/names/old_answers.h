@@ -40,6 +40,22 @@ TEST(a_scout_dials_no_address_of_an_old_answer)
     }
 }
 
+/* A socket that is dialled may count on this answer for some seconds more. */
+TEST(a_scout_dials_no_address_of_an_answer_that_is_a_few_seconds_old)
+{
+    dlock_factory *factory = begin("redis://db");
+    answers_go_wrong(IS_BLACK_HOLE);
+    server_at(THIRD)->name = "db";
+    leave_scout_at(factory, NEW);
+
+    dns.fails = true;
+    world_sleep(&the_world, DLOCKI_ANSWER_MS / 2);
+    locks_at(OLD);
+    run(BOUND);
+    assert_int_equal(server_at(THIRD)->connects, 0);
+    pods_end();
+}
+
 /* Each call finds the scout's answer old, and only the last address works. */
 TEST(a_scout_goes_on_where_its_old_answer_has_ended)
 {
