@@ -24,6 +24,20 @@ TEST(a_waiter_checks_as_often_as_the_manual_says)
     }
 }
 
+/* Its asks carry no ticket, so it does not learn that the waiters ahead have left. */
+TEST(a_waiter_without_an_inbox_does_not_pause_for_its_old_place)
+{
+    struct world *world = crowd_begin(1, LATENCY)->world;
+    ghost_hold(world, "k", AGES);
+    ghost_line_up(world, "k", 1, 1);
+    start(&(dlock_options){.wait_ms = AGES, .retry_delay_ms = 30000});
+    world_fault(world, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SUBSCRIBE)->times = 0;
+    world_cut_inbox(world);
+
+    assert_int_equal(next_pause(), DLOCKI_LOOK_MS);
+    scene_end();
+}
+
 TEST(the_pause_follows_the_options_the_place_and_the_holder)
 {
     enum { THIRD_PLACE = DLOCKI_LOOK_MS + 40 };
