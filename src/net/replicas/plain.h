@@ -54,6 +54,12 @@ static void dlocki_plain_recall(dlocki_node *node)
     }
 }
 
+/* An address that is silent may be moving, so the wait for the scout is short. */
+static int64_t dlocki_scout_awaited_until(const dlocki_node *node)
+{
+    return dlocki_is_scouting(node) ? dlocki_plus(node->scout->opened_at, DLOCKI_SILENCE_MS) : 0;
+}
+
 static DLOCKI_ATTRIBUTE((cold)) void dlocki_plain_reconnect(dlocki_node *node)
 {
     if (!dlocki_is_plain(node->factory) || !dlocki_master_may_be_replaced(node)) {
@@ -63,10 +69,8 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_plain_reconnect(dlocki_node *node)
         dlocki_scout_start(node, &dlocki_for_scout);
     }
 
-    /* An address that is silent may be moving, so the wait for the scout is short. */
     const int64_t now = node->factory->now;
-    const bool awaits_scout =
-        dlocki_is_scouting(node) && now - node->scout->opened_at < DLOCKI_SILENCE_MS;
+    const bool awaits_scout = now < dlocki_scout_awaited_until(node);
     const bool has_work = dlocki_has_unsent(node) || dlocki_acks_hold_replies(node->acks);
     if (has_work && dlocki_miss_is_outlived(node) && !awaits_scout) {
         dlock_error why;
@@ -75,6 +79,18 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_plain_reconnect(dlocki_node *node)
         dlocki_link_replace(&node->link, &why);
         node->acks->replied_at = now;   /* a call that ends meanwhile gets its turn */
     }
+}
+
+/* While only the scout keeps the old connection open, an ask must not go to the old master. */
+static bool dlocki_plain_delays_asks(dlocki_node *node)
+{
+    const int64_t until = dlocki_scout_awaited_until(node);
+    const bool delays = dlocki_is_plain(node->factory) && dlocki_master_may_be_replaced(node) &&
+                        dlocki_miss_is_outlived(node) && dlocki_calls_hold(node->factory, until);
+    if (delays) {
+        node->acks->replied_at = until;   /* a call that ends meanwhile gets its turn */
+    }
+    return delays;
 }
 
 static const dlocki_electors dlocki_no_electors = {

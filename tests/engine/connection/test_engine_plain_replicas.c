@@ -313,6 +313,31 @@ TEST(a_switchover_leads_a_running_program_to_the_new_master)
     dlock_close(the_crowd.factories[0]);
 }
 
+/* The count dates the miss seconds back, so only the scout keeps the old connection open. */
+TEST(no_ask_goes_to_the_old_connection_while_the_scout_is_awaited)
+{
+    for (int wait_ms = 0; wait_ms <= SETTLE; wait_ms += SETTLE) {
+        master_begin_counted(PLAIN, 1);
+        run(2 * RECOUNT);
+        replicas_set(1, 0);
+        replicas[0].lag = 6;
+        ghost_hold(&the_world, "other", AGES);
+        server_at(0)->delay_ms = SECOND;
+        crowd_acquire(&the_crowd, 0, "other", ONCE);
+        run(2 * SETTLE);
+        server_at(0)->delay_ms = 0;
+
+        const int asks = seen_count(ASK);
+        struct call *call = ask_for(0, &(dlock_options){.expiry_ms = LEASE, .wait_ms = wait_ms});
+        assert_false(within(DLOCKI_SILENCE_MS - 3 * SETTLE, call));
+        assert_int_equal(seen_count(ASK), asks);
+        assert_succeeds(5 * SETTLE, call);
+        world_delete(&the_world, "other");
+        run(2 * SECOND);
+        scene_end();
+    }
+}
+
 TEST(a_write_counts_when_the_time_of_its_call_ends)
 {
     for (int fails_open = 0; fails_open < 2; fails_open++) {
