@@ -1,7 +1,8 @@
 /* What does it cost that replicas confirm each lock, under Sentinel and in a cluster?
  *
  * The contenders are dlock with no option, dlock with ?replicas=0, and Redisson with its defaults.
- * They use the same servers and take turns in short batches, so a disturbance hits all alike. */
+ * Under Sentinel, dlock also runs with the master's plain URL. They use the same servers and take
+ * turns in short batches, so a disturbance hits all alike. */
 
 #define DLOCK_IMPLEMENTATION
 #include "dlock.h"
@@ -141,9 +142,10 @@ void print_ratio(const char *against, const series &ours, const series &theirs, 
 /* The processes of all contenders, connected to one set-up. */
 class workers {
 public:
-    workers(const std::string &url, size_t size)
+    workers(const std::string &url, const std::string &plain_url, size_t size)
         : by_default_({OURS, url}, size), with_zero_({OURS, url + WITHOUT_RULE}, size),
-          java_({"sh", "bench/peers/java.sh", url}, size)
+          plain_({OURS, plain_url}, size), java_({"sh", "bench/peers/java.sh", url}, size),
+          has_plain_(!plain_url.empty())
     {
     }
 
@@ -151,6 +153,9 @@ public:
     {
         std::vector<contender> all = {{&by_default_, what.dlock, {}},
                                       {&with_zero_, what.dlock, {}}};
+        if (has_plain_) {
+            all.push_back({&plain_, what.dlock, {}});
+        }
         const bool has_redisson = wanted.redisson && what.redisson != nullptr;
         if (has_redisson) {
             all.push_back({&java_, what.redisson, {}});
@@ -166,8 +171,11 @@ public:
 
         printf("  %-18s %9.0f\n", what.name, bench::median(all[0].rates));
         print_ratio(WITHOUT_RULE, all[0].rates, all[1].rates, least.to_zero);
+        if (has_plain_) {
+            print_ratio("a plain URL", all[0].rates, all[2].rates, 0);
+        }
         if (has_redisson) {
-            print_ratio(what.redisson, all[0].rates, all[2].rates, least.to_redisson);
+            print_ratio(what.redisson, all[0].rates, all.back().rates, least.to_redisson);
         }
         fflush(stdout);
         return true;
@@ -178,7 +186,9 @@ private:
 
     peers::team by_default_;
     peers::team with_zero_;
+    peers::team plain_;
     peers::team java_;
+    bool has_plain_;
 };
 
 bool print_heading(const layout &where, const replicated &servers)
@@ -221,7 +231,7 @@ bool measure_rates(const layout &where)
     if (!servers.open(where) || !print_heading(where, servers)) {
         return false;
     }
-    workers all(servers.url(), processes);
+    workers all(servers.url(), where.is_cluster ? "" : servers.master_url(), processes);
     return std::all_of(loads.begin(), loads.end(), [&](const load &what) {
         return all.measure(what, where.is_distant ? what.distant : what.loopback);
     });

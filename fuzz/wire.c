@@ -285,9 +285,14 @@ static void outcome_add(struct outcome *outcome, const struct mode *mode, dlocki
         } else if (message->kind == DLOCKI_MESSAGE_HINT) {
             text = message->key;
             length = message->key_length;
+        } else if (message->history != NULL) {
+            text = message->owner;
+            length = (size_t)(message->replicas.to - text);
         }
         message->owner = outcome->texts[n];
         message->key = outcome->texts[n];
+        message->history = outcome->texts[n];
+        message->replicas = (dlocki_part){outcome->texts[n], outcome->texts[n]};
     } else {
         dlocki_verdict *verdict = &outcome->verdicts[n];
         *verdict = dlocki_judge(mode->kind, mode->fenced, mode->expiry_ms, reply);

@@ -4,6 +4,35 @@
 
 #include "fuzz/small/plain.h"
 
+/* `rest` follows the owner. */
+static inline dlocki_message report_expected(char letter, struct fuzz_input rest)
+{
+    const int64_t fence = expected_number(fuzz_until(&rest, ' '), PLAIN_EXACT - 1);
+    const int64_t ends_us = expected_number(fuzz_until(&rest, ' '), PLAIN_EXACT - 1);
+    const int64_t offset = expected_number(fuzz_until(&rest, ' '), PLAIN_EXACT - 1);
+    if (fence < 0 || ends_us < 0 || offset < 0 || rest.left < DLOCKI_HISTORY_LENGTH) {
+        return (dlocki_message){.kind = DLOCKI_MESSAGE_HEARSAY};
+    }
+
+    const char *history = (const char *)rest.at;
+    return (dlocki_message){.kind = letter == 'o' ? DLOCKI_MESSAGE_PROMISE : DLOCKI_MESSAGE_PROOF,
+                            .fence = (uint64_t)fence,
+                            .lease_ends_us = ends_us,
+                            .offset = offset,
+                            .history = history,
+                            .replicas = {history + DLOCKI_HISTORY_LENGTH, history + rest.left}};
+}
+
+/* The replicas that have reached the master's offset. */
+static inline int64_t report_count_expected(const dlocki_message *report)
+{
+    int64_t count = 0;
+    for (struct fuzz_input rest = plain_input(report->replicas.from); rest.left > 0;) {
+        count += expected_number(fuzz_until(&rest, ' '), PLAIN_EXACT) >= report->offset;
+    }
+    return count;
+}
+
 static inline dlocki_message message_expected(const char *text)
 {
     const dlocki_message unknown = {.kind = DLOCKI_MESSAGE_HEARSAY};
@@ -12,8 +41,13 @@ static inline dlocki_message message_expected(const char *text)
     }
 
     struct fuzz_input rest = plain_input(text);
-    if (fuzz_until(&rest, ' ').left != 1 || !expected_is_owner(fuzz_until(&rest, ' ')) ||
-        text[strlen(text) - 1] == ' ') {
+    if (fuzz_until(&rest, ' ').left != 1 || !expected_is_owner(fuzz_until(&rest, ' '))) {
+        return unknown;
+    }
+    if (text[0] == 'o' || text[0] == 'a') {
+        return report_expected(text[0], rest);
+    }
+    if (text[strlen(text) - 1] == ' ') {
         return unknown;
     }
     if (text[0] == 'b' && rest.left == 0) {
@@ -46,6 +80,10 @@ static inline void message_try(const char *text)
     const dlocki_message got = dlocki_judge_inbox(&reply, id);
     FUZZ_CHECK(got.kind == want.kind && got.fence == want.fence && got.now_us == want.now_us);
     FUZZ_CHECK(got.seat == want.seat && got.key_length == want.key_length);
+    FUZZ_CHECK(got.lease_ends_us == want.lease_ends_us && got.offset == want.offset);
+    FUZZ_CHECK(got.history == want.history && got.replicas.from == want.replicas.from);
+    FUZZ_CHECK(got.history == NULL ||
+               dlocki_report_count(&got, got.offset) == report_count_expected(&want));
     FUZZ_CHECK((got.kind == DLOCKI_MESSAGE_HINT ? got.key : got.owner) == payload + 2);
     FUZZ_CHECK(dlocki_judge_inbox(&reply, "0123456789abcdee").kind == DLOCKI_MESSAGE_NONE);
 

@@ -12,6 +12,8 @@ enum dlocki_message_kind {
     DLOCKI_MESSAGE_PONG,
     DLOCKI_MESSAGE_GRANT,   /* the lock was handed to this owner                         */
     DLOCKI_MESSAGE_BROKEN,  /* dlock_break took the lock from this owner                 */
+    DLOCKI_MESSAGE_PROMISE, /* the first report on a hand-off to this owner              */
+    DLOCKI_MESSAGE_PROOF,   /* the second: see net/replicas/proof.h                      */
     DLOCKI_MESSAGE_HINT,    /* this key may be free                                      */
     DLOCKI_MESSAGE_HEARSAY  /* an unknown payload; any client can publish                */
 };
@@ -24,9 +26,29 @@ typedef struct dlocki_message {
     uint64_t fence;
     int64_t now_us;       /* the server's clock at the hand-off */
     int64_t seat;         /* -1 = none                          */
+    /* A report. */
+    int64_t lease_ends_us;
+    int64_t offset;       /* the master's                       */
+    const char *history;  /* to which the offsets belong        */
+    dlocki_part replicas; /* their offsets; may be truncated    */
 } dlocki_message;
 
-/* "g owner fence server-time [seat]", "b owner", "h key" */
+/* `rest` follows the three numbers of a report. */
+static void dlocki_judge_report(int kind, const int64_t *values, dlocki_part rest,
+                                dlocki_message *message)
+{
+    if (dlocki_strip(&rest, " ", "") && dlocki_length(rest) >= DLOCKI_HISTORY_LENGTH) {
+        message->kind = kind;
+        message->fence = (uint64_t)values[0];
+        message->lease_ends_us = values[1];
+        message->offset = values[2];
+        message->history = rest.from;
+        message->replicas.from = rest.from + DLOCKI_HISTORY_LENGTH;
+        message->replicas.to = rest.to;
+    }
+}
+
+/* "g owner fence server-time [seat]", "b owner", "h key", or a report of scripts/report.lua */
 static void dlocki_judge_payload(const char *text, size_t length, dlocki_message *message)
 {
     int64_t values[3] = {0, 0, -1};
@@ -58,6 +80,9 @@ static void dlocki_judge_payload(const char *text, size_t length, dlocki_message
         message->fence = (uint64_t)values[0];
         message->now_us = values[1];
         message->seat = values[2];
+    } else if (text[0] == 'o' || text[0] == 'a') {
+        const int kind = text[0] == 'o' ? DLOCKI_MESSAGE_PROMISE : DLOCKI_MESSAGE_PROOF;
+        dlocki_judge_report(kind, values, rest, message);
     }
 }
 

@@ -19,7 +19,7 @@ tls_libs=$(pkg-config --libs openssl 2>/dev/null || echo -lssl -lcrypto)
 # The suites that there are, from the cheapest to the dearest.
 known() {
     for file in "$here"/tests/unit/*.c guard "$here"/tests/engine/*/test_*.c sim sentinels \
-        sim_shared sim_cluster sim_quorum sim_healing sim_planned sim_restarts \
+        sim_shared sim_cluster sim_quorum sim_healing sim_planned sim_restarts sim_one_fault \
         "$here"/tests/live/*/test_*.c cxx kqueue replay_session; do
         suite=${file##*/test_}
         echo "${suite%.c}"
@@ -128,6 +128,7 @@ build_simulator() {
         script sentinels "$start 1000 --sentinels" &&
         script sim_planned "$start 500 --sentinels --faults planned-failover,rolling-restart" &&
         script sim_restarts "$start 600 --restarts" &&
+        script sim_one_fault "$start 2000 --one-fault" &&
         script sim_shared "$start 200 --shared" &&
         script sim_cluster "$start 200 --cluster" &&
         script sim_quorum "$start 200 --quorum 5" &&

@@ -122,15 +122,25 @@ static inline int dlocki_acks_room(const dlocki_node *node)
 /* --- holding back */
 
 /* The next holder of a lock that a release has handed over needs two round trips to confirm it. */
+static int64_t dlocki_taken_until(const dlocki_node *node)
+{
+    return dlocki_plus(node->factory->now, 2 * (node->link.trip_ms + 1));
+}
+
 static void dlocki_hand_over_note(dlocki_node *node, const dlocki_flight *flight,
                                   const dlocki_verdict *verdict)
 {
-    bool has_handed_over = flight->kind == DLOCKI_COMMAND_RELEASE &&
-                           verdict->kind == DLOCKI_VERDICT_FLAGS &&
-                           (verdict->flags & DLOCKI_LUA_HANDED_OVER) != 0;
+    if (flight->kind != DLOCKI_COMMAND_RELEASE || verdict->kind != DLOCKI_VERDICT_FLAGS) {
+        return;
+    }
+
+    const bool has_handed_over = (verdict->flags & DLOCKI_LUA_HANDED_OVER) != 0;
     if (has_handed_over) {
         node->acks->handed_key = dlocki_key_hash(flight->lock);
-        node->acks->taken_until = dlocki_plus(node->factory->now, 2 * (node->link.trip_ms + 1));
+        node->acks->taken_until = dlocki_taken_until(node);
+    }
+    if (has_handed_over || flight->lock->_place > 0) {
+        node->acks->hands_over = has_handed_over;
     }
 }
 
@@ -415,6 +425,21 @@ static void dlocki_recount_after_miss(dlocki_node *node)
     }
 }
 
+/* A WAIT has ended. If no reply is held back, its own may have lain unread, and shows no time. The
+ * WAIT of a proof has held up the releaser's next ask, and the lock's next holder as well. */
+static void dlocki_wait_time_note(dlocki_node *node)
+{
+    dlocki_acks *acks = node->acks;
+    acks->replied_at = node->factory->now;
+    if (acks->count > 0) {
+        acks->lag_ms = dlocki_most(acks->replied_at - acks->asked_at - node->link.trip_ms, 0);
+    }
+    if (acks->asked_for_proof && acks->hands_over) {
+        acks->taken_until = dlocki_taken_until(node);
+    }
+    acks->asked_for_proof = false;
+}
+
 /* Handles the reply to WAIT. Replies come in order, so it covers all that are held back. */
 static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
                                 dlocki_deliver *deliver)
@@ -423,7 +448,7 @@ static void dlocki_acks_replied(dlocki_node *node, const dlocki_verdict *waited,
     int cause = DLOCKI_CAUSE_NONE;
     acks->asked = false;
     node->has_waited = true;
-    acks->replied_at = node->factory->now;
+    dlocki_wait_time_note(node);
     for (int i = 0; i < acks->count; i++) {
         acks->kept[i].confirmed = waited->replicas;
     }
@@ -449,6 +474,12 @@ static void dlocki_count_apply(dlocki_node *node, const char *text)
     const dlocki_replication_info info = dlocki_replication_info_read(text);
     dlocki_replicas_count(&node->acks->replicas, &info, factory->electors->replicas(node),
                           factory->now);
+
+    const dlocki_part history = dlocki_info_value(text, "\nmaster_replid:");
+    node->acks->history[0] = 0;
+    if (info.slowest != INT64_MAX && dlocki_length(history) >= DLOCKI_HISTORY_LENGTH) {
+        memcpy(node->acks->history, history.from, DLOCKI_HISTORY_LENGTH);
+    }
 }
 
 /* The server is a replica. What it has written as a master does not count. But a plain URL may

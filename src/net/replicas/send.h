@@ -121,16 +121,7 @@ static void dlocki_wait_request(dlocki_node *node)
         return;
     }
 
-    acks->needed = false;
-    acks->asked = true;
-    acks->asked_for = wanted;
-    acks->asked_at = node->factory->now;
-
-    dlocki_put_frame(&link->out, '*', 3);
-    dlocki_put_text(&link->out, "WAIT");
-    dlocki_put_number(&link->out, wanted);
-    dlocki_put_number(&link->out, node->factory->replicas_timeout_ms);
-    dlocki_flight_add(link, DLOCKI_COMMAND_WAIT);
+    dlocki_put_wait(node, wanted);
 }
 
 static bool dlocki_vouch_is_awaited(const dlocki_node *node)

@@ -199,5 +199,8 @@ void replicas_show(struct world *world, struct server *server, const struct sock
     if (server->number == OLD_MASTER) {
         list_old_replicas(world, server);
     }
+    (void)snprintf(listing->history, sizeof listing->history, "%08x%032x", (unsigned)server->reign,
+                   0u);
     model_switches(server->model)->replication = &listing->replication;
+    model_switches(server->model)->history = listing->history;
 }

@@ -191,6 +191,30 @@ TEST(a_grant_is_not_dated_by_the_clock_of_the_old_master)
     }
 }
 
+/* The lease counts from the waiter's last ask, so the new master's clock does not matter. */
+TEST(with_replicas_0_a_recent_hand_off_needs_no_extend)
+{
+    static const struct {
+        int64_t waited_ms;
+        int64_t ahead_ms;
+        int extends;
+    } rows[] = {{0, 0, 0}, {0, 100, 0}, {LEASE / 32, 0, 1}};
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        cluster_begin_without_replicas(1);
+        join("redis+cluster://s0?replicas=0", NULL);
+        struct call *holder = holder_in(0, ONCE);
+        struct call *waiter = waiter_in(1, PATIENT);
+        run(rows[i].waited_ms);
+        server_at(HOME)->ahead_ms += rows[i].ahead_ms;
+        several_fault(HOME, FAULT_DELAY, A_MESSAGE)->delay_ms = 400;
+
+        assert_hands_over(PAUSE + 400, holder, waiter);
+        assert_int_equal(world_seen(on(HOME), EXTEND), rows[i].extends);
+        assert_true(dlock_remaining_ms(&waiter->lock) <= world_lease(on(HOME), "k") - 100);
+        servers_end();
+    }
+}
+
 TEST(a_grant_that_arrives_in_two_inboxes_counts_once)
 {
     for (int slow = HOME; slow <= TARGET; slow++) {

@@ -236,6 +236,7 @@ struct model_switches {
                                        counts them, PUBSUB NUMSUB does not                  */
     int replicas;                   /* that have all that was written, as WAIT says         */
     const struct model_replication *replication;   /* NULL: INFO only counts `replicas`     */
+    const char *history;            /* master_replid in that INFO; NULL = omitted           */
     const struct model_watch *watch;     /* NULL: SENTINEL MASTER omits these fields, and
                                        SENTINEL SENTINELS is unknown                        */
     const struct model_master *master;   /* it is a sentinel, and says where that is; NULL:

@@ -46,6 +46,9 @@ static void put_replication_section(struct call *call)
     if (replication != NULL) {
         put_replicas(call->out, replication);
     }
+    if (switches->history != NULL) {
+        put_format(call->out, "master_replid:%s\r\n", switches->history);
+    }
     put_format(call->out, "repl_backlog_active:%d\r\n", connected > 0 || switches->had_replicas);
 }
 
