@@ -359,7 +359,7 @@ check 'whoever asks is granted: the progress counts anomalies' grep -q '[1-9][0-
 check 'whoever asks is granted: and explains them once' \
     is "$(grep -c 'wait for the verdict' "$out")" 1
 broken 'a release takes what is not its own' \
-    's/if holder == owner then/if holder then/' \
+    's/was_held = holder == owner/was_held = holder/' \
     --seconds 4 --faults stop-holder --expiry-ms 100
 broken 'fences do not grow' \
     "s/ahead = now, nil/ahead = '5000000000'/; /ZINCRBY/s/'1'/'0'/" \
