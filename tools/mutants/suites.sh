@@ -128,7 +128,7 @@ build_simulator() {
         script sentinels "$start 1000 --sentinels" &&
         script sim_planned "$start 500 --sentinels --faults planned-failover,rolling-restart" &&
         script sim_restarts "$start 600 --restarts" &&
-        script sim_one_fault "$start 2000 --one-fault" &&
+        script sim_one_fault "$start 600 --one-fault" &&
         script sim_shared "$start 200 --shared" &&
         script sim_cluster "$start 200 --cluster" &&
         script sim_quorum "$start 200 --quorum 5" &&

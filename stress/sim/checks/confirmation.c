@@ -17,6 +17,9 @@
  *
  * The last three do not apply to a connection that has seen the partition in the last 5 s.
  *
+ * If the fault strikes between a hand-off and its proof, the next holder does not rely on that
+ * hand-off until a replica has it, or the holder has sent a command of its own.
+ *
  * In all lives, a missing replica may delay a write by one WAIT and by the wait for the electors.
  * That excuses no loss of a renewed lock whose lease outlasts this delay, unless a fault also keeps
  * the electors from vouching. If the one fault of a life is harmless, a lease of 2 s is enough. If
@@ -33,6 +36,8 @@
 #include "stress/sim/world/quorum.h"
 #include "stress/sim/world/replicas.h"
 #include "stress/sim/world/world.h"
+
+#include <string.h>
 
 enum {
     WAIT_US = 250000,
@@ -362,6 +367,9 @@ void confirmation_note_command(struct world *world, struct socket *socket,
     if (world->managed.stands) {
         judge_plain_command(world, socket, order);
     }
+    if (strcmp(order->owner, world->one_fault.promised) == 0) {
+        world->one_fault.promised[0] = 0;
+    }
     if (sees_cut(world, socket, &order->request)) {
         socket->saw_cut_at = world->now;
     }
@@ -405,6 +413,25 @@ bool loses_no_write(const struct client *client)
     return awaits_all_replicas(client) || (is_guarded(client) && !is_in_window(client));
 }
 
+static void judge_proof(struct world *world, const struct hand *hand)
+{
+    const struct one_fault *one = &world->one_fault;
+    if (!is_guarded(hand->client) || one->promised[0] == 0 ||
+        strcmp(dlock_owner(hand->lock), one->promised) != 0) {
+        return;
+    }
+
+    struct copy *copies[REPLICAS];
+    const int count = replicas_of(world, 0, copies);
+    for (int i = 0; i < count; i++) {
+        if (copies[i]->offset >= one->promised_offset) {
+            return;
+        }
+    }
+    find(world, "client %d.%d relies on a hand-off that no replica has", hand->client->number,
+         hand->number);
+}
+
 void confirmation_note_belief(struct hand *hand)
 {
     struct world *world = hand->client->world;
@@ -419,6 +446,7 @@ void confirmation_note_belief(struct hand *hand)
         return;
     }
 
+    judge_proof(world, hand);
     if (world->managed.stands ? plain_lease_is_excused(hand) : is_in_window(hand->client)) {
         const int64_t named_us = most(hand->options.expiry_ms, hand->extend_ms) * MS;
         hand->unconfirmed_until = hand->names_no_lease && hand->asks != ASKS_ADOPTION

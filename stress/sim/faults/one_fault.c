@@ -174,11 +174,34 @@ static void strike(struct world *world)
     }
 }
 
+bool one_fault_aims_at_proof(const struct world *world)
+{
+    return world->one_fault.stands && world->seed % 3 == 0;
+}
+
+void one_fault_sees_promise(struct world *world, struct server *server, int key)
+{
+    struct one_fault *one = &world->one_fault;
+    const struct model_key *holder = server_own_key(world, server, key, NULL);
+    if (holder == NULL) {
+        return;
+    }
+
+    world->counts->confirmations.promises++;
+    if (one_fault_aims_at_proof(world) && server->number == 0 && one->strikes_at < NEVER &&
+        world->now >= SECOND) {
+        one->strikes_at = world->now;
+        one->promised_offset = server->offset;
+        (void)snprintf(one->promised, sizeof one->promised, "%s", holder->bytes);
+    }
+}
+
 /* A fault does most harm between a write and its replication. */
 void one_fault_sees_write(struct world *world)
 {
     struct one_fault *one = &world->one_fault;
-    if (one->stands && one->strikes_at < NEVER && world->now >= one->aims_from) {
+    if (one->stands && one->strikes_at < NEVER && world->now >= one->aims_from &&
+        !one_fault_aims_at_proof(world)) {
         one->strikes_at = world->now;
     }
 }

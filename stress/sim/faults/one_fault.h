@@ -25,6 +25,11 @@ void one_fault_run(struct world *world);
 /* The master has executed a write, and has not sent it to its replicas yet. */
 void one_fault_sees_write(struct world *world);
 
+/* In some lives, the fault strikes between a hand-off and its proof instead, and an operator
+ * unblocks the proof's WAIT if a replica is late. */
+bool one_fault_aims_at_proof(const struct world *world);
+void one_fault_sees_promise(struct world *world, struct server *server, int key);
+
 bool one_fault_is_harmless(const struct world *world);
 
 /* --- partition.c */

@@ -99,6 +99,7 @@ struct order {
     bool skips_info;                              /* a release after a step-out                */
     bool seeks_mark;                              /* of a young server                         */
     bool counts_replicas;                         /* by the script of a plain URL              */
+    int promised_key;                             /* of a hand-off's first report; or -1       */
     bool checks_age;                              /* it grants nothing on a young server       */
     bool has_claim;                               /* a release of a lock that may be put back  */
     bool expires;                                 /* a release by an extend to 0 ms            */

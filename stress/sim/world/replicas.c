@@ -1,5 +1,6 @@
 /* See replicas.h. A replica gets all of its master's data at once, shortly after a write. */
 #include "stress/sim/world/replicas.h"
+#include "stress/sim/faults/one_fault.h"
 #include "stress/sim/world/server.h"
 #include "stress/sim/world/world.h"
 
@@ -133,6 +134,9 @@ bool replicas_end_wait(struct world *world, struct server *server, struct socket
     if (socket->waits_until == 0) {
         socket->waits_since = world->now;
         socket->waits_until = world->now + word_number(request, 2) * MS;
+        if (socket->has_promised && one_fault_aims_at_proof(world)) {
+            socket->waits_until = world->now + 3 * server->latency_us;
+        }
     }
 
     int count = world->service.stands ? service_confirming(world, server)
