@@ -10,6 +10,7 @@ constexpr int SUMMARY_PROCESSES = 8;
 
 /* dlock is to acquire at least this many times as often as the other lock that has a queue. */
 constexpr double LEAD_OVER_FAIR_LOCK = 2;
+constexpr double CONFIRMED_LEAD = 2.5;   /* under Sentinel, where that lock waits too */
 
 const char LEGEND[] =
     "\nThe best figure of a column is bold. \">=\" marks a time that the end of a batch cut off.\n"
@@ -128,17 +129,17 @@ inline void print_summary(const results &found, size_t scenario, const std::vect
     print_table("Summary, " + title_of(found.scenarios[scenario]), table);
 }
 
-inline void print_target(const results &found, size_t scenario)
+inline void print_target(const comparison &at, size_t scenario, double least)
 {
-    const contestant *fair = named(found.delayed, "redisson-fair");
+    const contestant *fair = named(at, "redisson-fair");
     if (fair == nullptr) {
         return;
     }
 
-    double lead = ACQUIRED.of(found.delayed.contestants[0].of[scenario]).value /
-                  ACQUIRED.of(fair->of[scenario]).value;
-    printf("\ntarget     at 1 ms, dlock acquires %.2f times as often as %s: >= %.2f %s\n", lead,
-           fair->name.c_str(), LEAD_OVER_FAIR_LOCK, lead >= LEAD_OVER_FAIR_LOCK ? "met" : "MISSED");
+    double lead =
+        ACQUIRED.of(at.contestants[0].of[scenario]).value / ACQUIRED.of(fair->of[scenario]).value;
+    printf("\ntarget     %s: dlock acquires %.2f times as often as %s: >= %.2f %s\n",
+           at.name.c_str(), lead, fair->name.c_str(), least, lead >= least ? "met" : "MISSED");
 }
 
 inline void print(const results &found)
@@ -155,7 +156,8 @@ inline void print(const results &found)
         }
         print_summary(found, i, {ACQUIRED, HANDOFFS, WAIT_99, LONGEST_WAIT, SERVER, COMMANDS});
         if (found.scenarios[i].hold_ms == 0) {
-            print_target(found, i);
+            print_target(found.delayed, i, LEAD_OVER_FAIR_LOCK);
+            print_target(found.sentinel, i, CONFIRMED_LEAD);
         }
     }
 }
