@@ -1,9 +1,8 @@
 -- The lock is about to be deleted, so fence_key need not outlast the rest of its lease:
 -- only `keep` more. It is left alone if it holds more than the fence and adoptions, or if
 -- another client has asked for a longer time. A failure must not stop the release.
-local function trim_fence(keep)
-  local read_clock = include 'shared/read_clock'
-  local now, fence = read_clock(), tonumber(try('ZSCORE', fence_key, 'f'))
+local function trim_fence(keep, now)
+  local fence = tonumber(try('ZSCORE', fence_key, 'f'))
   local lease = tonumber(try('PTTL', lock_key))
   if not (now and fence and lease) then return end
   local members = try('ZCARD', fence_key)
