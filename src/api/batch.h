@@ -172,6 +172,15 @@ static bool dlocki_release_add(dlocki_batch *batch, size_t index, dlocki_use *us
 /* Releases the batch's locks, and returns one whose release has failed, or NULL. */
 static dlocki_record *dlocki_releases_await(dlock_factory *factory, dlocki_batch *batch)
 {
+    /* Each release reports a loss, so a renewal that only looks for one would just delay them. */
+    for (size_t i = 0; i < batch->count; i++) {
+        dlocki_record *lock = dlocki_batch_at(batch, i);
+        if (lock->_phase == DLOCKI_PHASE_HELD && lock->_needs_recheck) {
+            lock->_needs_recheck = lock->_predates_inbox = false;
+            dlocki_renewal_plan(lock);
+            dlocki_phase_enter(factory, lock, DLOCKI_PHASE_HELD);   /* moves its timer */
+        }
+    }
     dlocki_batch_call(factory, batch, 0, batch->count, DLOCKI_EVENT_RELEASE, NULL);
 
     for (size_t i = 0; i < batch->count; i++) {

@@ -55,6 +55,14 @@ static inline struct call *holder_in(int factory, const dlock_options *options)
     return call;
 }
 
+/* A holder of a renewed lock, whose inbox is open. */
+static inline struct call *long_holder_in(int factory, const dlock_options *options)
+{
+    struct call *call = holder_in(factory, options);
+    outlast_short_hold();
+    return call;
+}
+
 /* The holder releases, and the waiter gets the lock with a larger fence. */
 #define assert_hands_over(span, holder, waiter) \
     do { \

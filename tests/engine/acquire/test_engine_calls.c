@@ -110,6 +110,7 @@ TEST(a_release_believes_its_reply_and_no_message)
 TEST(a_lock_that_is_called_broken_is_lost_once_and_released)
 {
     struct call *call = scene_holder(&renews);
+    outlast_short_hold();
     for (int i = 0; i < 2; i++) {
         forge_break();
         run(SETTLE);
@@ -125,6 +126,7 @@ TEST(the_inbox_is_connected_only_while_a_handle_needs_it)
     assert_int_equal(the_world.connects, 1);
     crowd_release(call);
     call = start(&renews);
+    outlast_short_hold();
     assert_int_equal(world_inbox_count(&the_world), 1);
     crowd_release(call);
     run(SETTLE);

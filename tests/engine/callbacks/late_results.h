@@ -219,6 +219,7 @@ TEST(what_was_taken_away_meanwhile_is_not_ours)
 {
     for (int extends = 0; extends < 2; extends++) {
         struct crowd *crowd = begin(1);
+        crowd_open_inbox(0, "other");
         struct call *call = crowd_acquire(crowd, 0, "k", &renewed);
         if (extends) {
             crowd_finish(crowd, call);

@@ -276,7 +276,7 @@ TEST(the_operators_tools_go_to_the_master_of_the_key)
     dlock_info info;
     char reply[64];
     cluster_begin(4);
-    struct call *call = holder_in(0, &(dlock_options){.auto_renew = true, .label = "mine"});
+    struct call *call = long_holder_in(0, &(dlock_options){.auto_renew = true, .label = "mine"});
     assert_true(dlock_inspect(factories[1], "k", 0, &info, NULL));
     assert_string_equal(info.label, "mine");
     assert_int_equal(info.fence, call->fence);
@@ -427,7 +427,7 @@ TEST(one_descriptor_serves_waiters_and_renewals_on_100_masters)
 TEST(messages_do_not_pile_up_in_the_inbox_of_an_idle_node)
 {
     dlock_factory *factory = cluster_begin(1);
-    crowd_release(crowd_take(&the_crowd, 0, "a", RENEWED));
+    crowd_open_inbox(0, "a");
     struct call *holder = holder_in(0, ONCE);
     struct call *waiter = waiter_in(0, PATIENT);
     assert_hands_over(SETTLE, holder, waiter);

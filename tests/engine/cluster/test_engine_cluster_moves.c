@@ -126,6 +126,7 @@ TEST(a_redirect_of_another_call_takes_the_waiters_of_the_slot_along)
 {
     dlock_factory *factory = cluster_begin(2);
     crowd_take(&the_crowd, 0, "a", RENEWED);
+    outlast_short_hold();
     struct call *holder = holder_in(1, ONCE);
     struct call *waiter = waiter_in(0, PATIENT);
     move_slot(TARGET);

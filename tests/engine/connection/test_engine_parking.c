@@ -22,7 +22,8 @@ static dlock_factory *connected(void)
 
 static struct call *renewing(int64_t lease_ms)
 {
-    struct call *holder = holder_in(0, &(dlock_options){.expiry_ms = lease_ms, .auto_renew = true});
+    struct call *holder =
+        long_holder_in(0, &(dlock_options){.expiry_ms = lease_ms, .auto_renew = true});
     the_tls.handshakes = 0;
     return holder;
 }
@@ -233,7 +234,7 @@ static dlock_factory *subscribed(void)
 {
     dlock_factory *factory = connected();
     for (int i = 0; i < 2; i++) {
-        crowd_release(holder_in(0, BUSY_CALLER));
+        crowd_release(long_holder_in(0, BUSY_CALLER));
         run(STALL);
     }
     the_tls.handshakes = 0;
@@ -436,6 +437,7 @@ TEST(a_greeting_that_was_sent_in_part_is_not_parked)
 {
     dlock_factory *factory = connected();
     struct call *holder = crowd_take(&the_crowd, 0, "renewed", RENEWED);
+    run(SHORT_HOLD);
     the_world.send_room = 10;
     run(TIMEOUT + SETTLE);
     assert_int_equal(the_world.connects, 3);

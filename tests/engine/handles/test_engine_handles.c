@@ -434,6 +434,7 @@ TEST(a_loss_during_acquire_all_does_not_count_for_the_next_grant, WITH_FACTORY)
 
 TEST(a_lock_that_was_found_lost_never_gets_its_fence_back, WITH_FACTORY)
 {
+    crowd_open_inbox(0, "k");
     dlock_lock timed =
         acquired("timed", OPTIONS(.expiry_ms = SHORT, .auto_renew = true, .max_hold_ms = 1));
     dlock_lock broken = acquired("k", BRIEF);

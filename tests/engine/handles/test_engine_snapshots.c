@@ -205,7 +205,7 @@ TEST(one_closed_connection_of_two_changes_no_id)
         char before[ID + 1];
         char after[ID + 1];
         crowd_begin(1, LATENCY);
-        crowd_release(holder_in(0, RENEWED));
+        crowd_release(long_holder_in(0, RENEWED));
         id_of_next_lock("other", before);
 
         world_cut(&the_world, side, NULL);

@@ -88,6 +88,7 @@ TEST(a_move_that_keeps_the_lock_costs_no_acquire_a_lookup)
 {
     dlock_factory *factory = begin("redis://db");
     struct call *holder = crowd_take(&the_crowd, 0, "held", LONG);
+    outlast_short_hold();
     carry_all(-1, OLD, NEW);
     name_moves(OLD, NEW);
     run(FOLLOWS);

@@ -236,7 +236,7 @@ TEST(a_release_waits_for_the_new_connection)
     pods_build(2, 1);
     server_at(OLD)->password = server_at(NEW)->password = "right";
     dlock_factory *factory = dns_join("redis://:right@db");
-    struct call *holder = holder_in(0, LONG);
+    struct call *holder = long_holder_in(0, LONG);
     carry_all(-1, OLD, NEW);
     name_moves(OLD, NEW);
     run_until_connects(NEW, 1);
@@ -319,7 +319,7 @@ TEST(a_holder_learns_of_a_second_move_at_once)
             world_switches(on(server))->no_info = no_info;
         }
         dns_join("redis://db");
-        struct call *holder = holder_in(0, LONG);
+        struct call *holder = long_holder_in(0, LONG);
         carry_all(-1, OLD, NEW);
         name_moves(OLD, NEW);
         run(FOLLOWS);

@@ -71,7 +71,7 @@ TEST(a_holder_learns_whether_the_new_server_has_its_lock)
         const bool has_data = i % 2 == 1;
         const dlock_options options = {.expiry_ms = AGES, .auto_renew = i < 2};
         begin();
-        struct call *holder = holder_in(0, &options);
+        struct call *holder = long_holder_in(0, &options);
         if (has_data) {
             carry_all(-1, OLD, NEW);
         }
@@ -199,7 +199,7 @@ TEST(a_sentinel_is_followed)
 {
     sentinels_build(4, NULL);
     dns_join("redis+sentinel://s3,s4,s5/led");
-    struct call *holder = holder_in(0, RENEWED);
+    struct call *holder = long_holder_in(0, RENEWED);
     int connects = server_at(MASTER)->connects;
     name_moves(S3, S6);
 
@@ -264,7 +264,7 @@ TEST(a_holder_looks_its_name_up_every_five_seconds)
 {
     for (int fails = 0; fails < 2; fails++) {
         begin();
-        holder_in(0, &(dlock_options){.expiry_ms = AGES, .auto_renew = true});
+        long_holder_in(0, &(dlock_options){.expiry_ms = AGES, .auto_renew = true});
         run(SETTLE);
         dns.fails = fails;
         int resolves = the_world.resolves;
@@ -336,7 +336,7 @@ TEST(without_threads_a_name_is_not_looked_up_again)
 {
     pods_build(1, 1);
     dns_join_without_threads("redis://db");
-    holder_in(0, &(dlock_options){.expiry_ms = AGES, .auto_renew = true});
+    long_holder_in(0, &(dlock_options){.expiry_ms = AGES, .auto_renew = true});
     int waits = the_world.waits;
 
     run(MINUTE);
@@ -485,7 +485,7 @@ TEST(a_rotating_name_of_sentinels_costs_no_lock)
     dns.rotates = true;
     dns_join("redis+sentinel://all/led");
     struct call *holder = crowd_take(&the_crowd, 0, "held", RENEWED);
-    run(SETTLE);
+    outlast_short_hold();
     int connects = server_at(MASTER)->connects;
 
     for (int i = 0; i < 40; i++) {

@@ -10,7 +10,7 @@ TEST(a_holder_keeps_its_lock_for_as_long_as_the_answers_are_wrong)
         const int flaw = i / 2;
         begin(flaw == LACKS_DATABASE ? "redis://db/3" : "redis://db");
         world_switches(on(NEW))->no_info = i % 2 == 1;
-        struct call *holder = holder_in(0, BRIEF);
+        struct call *holder = long_holder_in(0, BRIEF);
         answers_go_wrong(flaw);
 
         run_unlogged(MISSING + 3 * FOLLOWS);
@@ -59,6 +59,7 @@ TEST(a_replica_that_hangs_up_once_is_asked_again)
 {
     begin_without_scripts();
     struct call *holder = crowd_take(&the_crowd, 0, "k", PLAIN);
+    outlast_short_hold();
     answers_go_wrong(IS_REPLICA);
     several_fault(NEW, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SELF);
 
@@ -71,7 +72,7 @@ TEST(a_replica_that_hangs_up_once_is_asked_again)
 TEST(a_second_try_keeps_to_the_limit_on_connections)
 {
     dlock_factory *factory = begin("redis://db");
-    holder_in(0, LONG);
+    long_holder_in(0, LONG);
     several_fault(NEW, FAULT_CLOSE_BEFORE, DLOCKI_COMMAND_SELF);
     name_moves(OLD, NEW);
     run_until_connects(NEW, 1);
@@ -89,7 +90,7 @@ TEST(an_inbox_alone_stays_too)
 {
     for (int is_wrong = 0; is_wrong < 2; is_wrong++) {
         begin("redis://db");
-        holder_in(0, LONG);
+        long_holder_in(0, LONG);
         for (int i = 0; i < 2; i++) {   /* the second round of renewals is 30 s later */
             several_cut(OLD, ON_COMMANDS);
             run(SETTLE);
@@ -107,7 +108,7 @@ TEST(the_program_hears_of_no_connection_of_the_scout)
     dlock_stats before;
     dlock_stats after;
     dlock_factory *factory = begin("redis://db");
-    holder_in(0, LONG);
+    long_holder_in(0, LONG);
     dlock_stats_get(factory, &before);
     answers_go_wrong(IS_REPLICA);
 

@@ -15,7 +15,7 @@ static inline void line_begin(int64_t trip_ms)
 {
     crowd_begin(FACTORIES, trip_ms / 2);
     for (int i = 0; i < FACTORIES; i++) {
-        ask_for(i, RENEWED)->on_done = crowd_pass_on;
+        crowd_open_inbox(i, "k");
         run(dlocki_most(WAIT, 10 * trip_ms));
     }
     ghost_hold(&the_world, "k", AGES);

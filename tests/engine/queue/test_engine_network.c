@@ -672,6 +672,7 @@ TEST(slow_answers_do_not_cost_the_connection)
         .expiry_ms = 200, .wait_ms = DLOCK_FOREVER, .auto_renew = true};
     static const char *const keys[LOCKS] = {"a", "b", "c", "d", "e", "f"};
     struct crowd *crowd = begin(1);
+    crowd_open_inbox(0, "k");
     struct world *world = crowd->world;
     int given_back = 0;
     for (int i = 0; i < LOCKS; i++) {
@@ -705,6 +706,7 @@ TEST(a_renewal_that_nobody_needs_does_not_cost_the_connection)
     static const dlock_options options = {.expiry_ms = 200, .auto_renew = true};
     for (int64_t delay = 50; delay < 900; delay += 50) {
         struct crowd *crowd = begin(1);
+        crowd_open_inbox(0, "k");
         struct world *world = crowd->world;
         struct call *call = crowd_take(crowd, 0, "k", &options);
         world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = delay;

@@ -645,6 +645,7 @@ TEST(a_release_reports_the_loss_if_another_client_had_the_lock_in_between)
 TEST(the_validity_shrinks_when_the_server_with_a_longer_lease_loses_the_lock)
 {
     struct call *call = quorum_holder("...", WITH(.auto_renew = true, .margin_ms = 1000));
+    outlast_short_hold();
     strike("..k");
     assert_yes(dlock_extend(&call->lock, 3 * LEASE), &call->lock);
     dismiss_judge();

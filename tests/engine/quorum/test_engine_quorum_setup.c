@@ -66,7 +66,7 @@ TEST(each_server_gets_its_own_login_and_database)
     server_at(0)->password = "first";
     server_at(2)->password = "third";
     join("redis://:first@s0/3 redis://s1 redis://me:third@s2?db=5", NULL);
-    holder_in(0, RENEWED);
+    long_holder_in(0, RENEWED);
     assert_int_equal(several_seen(1, DLOCKI_COMMAND_AUTH), 0);
     assert_int_equal(world_inbox_count(&the_world), 3);
     assert_int_equal(stats_of(the_crowd.factories[0]).disconnects, 0);
@@ -503,6 +503,7 @@ TEST(inspect_and_break_need_replies_from_a_majority)
 TEST(break_notifies_the_holder_and_hands_the_lock_over)
 {
     struct call *holder = quorum_holder(".....", RENEWED);
+    outlast_short_hold();
     struct call *waiter = waiting_in(1, PATIENT);
     dismiss_judge();
     assert_true(dlock_break(join(NULL, NULL), "k", 0, NULL));
@@ -552,7 +553,7 @@ TEST(stats_and_events_count_each_lock_once)
     quorum_begin("...k.", 0);
     set_distances("01203", 1);
     dlock_factory *factory = join(NULL, &(dlock_config){.on_event = record_event, .user = &events});
-    struct call *holder = holder_in(0, RENEWED);
+    struct call *holder = long_holder_in(0, RENEWED);
     assert_false(within(SETTLE, ask_for(0, ONCE)));
     struct call *waiter = waiting_in(0, PATIENT);
     assert_int_equal(stats_of(factory).held, 1);
@@ -561,11 +562,11 @@ TEST(stats_and_events_count_each_lock_once)
     assert_yes(dlock_extend(&holder->lock, 0), &holder->lock);
     assert_hands_over(2 * SETTLE, holder, waiter);
     run(LEASE);
-    assert_string_equal(events.of_locks, "ANWEEERAL");
+    assert_string_equal(events.of_locks, "AENWEEERAL");
     assert_string_equal(events.of_servers, "CCCDC");
     assert_int_equal(events.fence, waiter->fence);
     dlock_stats expected = {
-        .acquired = 2, .handed_over = 1, .not_acquired = 1, .released = 1, .lost = 1, .renewed = 3};
+        .acquired = 2, .handed_over = 1, .not_acquired = 1, .released = 1, .lost = 1, .renewed = 4};
     dlock_stats stats = stats_of(factory);
     assert_memory_equal(&stats, &expected, offsetof(dlock_stats, undone));
     assert_int_equal(stats.held + stats.pending, 0);

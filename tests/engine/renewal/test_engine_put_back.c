@@ -414,7 +414,10 @@ TEST(a_delayed_release_with_default_options_puts_the_lock_back)
 
 TEST(only_the_first_renewal_of_a_connection_has_an_age)
 {
-    struct call *holder = holder_on(&single, PLAIN);
+    scene_on(&single);
+    crowd_open_inbox(HOLDER, "k");
+    struct call *holder = holder_in(HOLDER, PLAIN);
+    run(5 * SECOND);
     assert_int_equal(seen_count(EXTEND), 0);
     several_cut(0, ANY_SIDE);
     assert_true(seen_next(EXTEND)->age_ms > 0);

@@ -59,6 +59,7 @@ TEST(a_lease_is_renewed_at_each_quarter_of_it)
         for (int64_t start = 0; start < 100; start += 17) {
             dlock_options options = {.expiry_ms = expiries[i], .auto_renew = true};
             struct crowd *crowd = crowd_begin(1, LATENCY);
+            crowd_open_inbox(0, "k");
             struct world *world = crowd->world;
             struct call *call;
             int64_t sent;
@@ -107,6 +108,7 @@ TEST(many_leases_are_renewed_together)
     enum { CALLS = 200, LONG = 30000 };
     static const dlock_options options = {.expiry_ms = LONG, .auto_renew = true};
     struct crowd *crowd = crowd_begin(1, LATENCY);
+    crowd_open_inbox(0, "k");
     struct world *world = crowd->world;
     int64_t last = 0;
     int instants = 0;
@@ -144,6 +146,7 @@ TEST(a_script_that_is_gone_is_brought_before_the_others_ask_for_it)
     enum { CALLS = 300 };
     static const dlock_options options = {.expiry_ms = 30000, .auto_renew = true};
     struct crowd *crowd = crowd_begin(1, LATENCY);
+    crowd_open_inbox(0, "k");
     struct world *world = crowd->world;
     for (int i = 0; i < CALLS; i++) {
         char key[16];
@@ -151,9 +154,10 @@ TEST(a_script_that_is_gone_is_brought_before_the_others_ask_for_it)
         crowd_acquire(crowd, 0, key, &options);
     }
     crowd_until(crowd, CALLS);
+    uint64_t before = crowd->factories[0]->stats.renewed;
     memset(world->loaded, 0, sizeof world->loaded);
     crowd_run(crowd, 12000);
-    assert_int_equal(crowd->factories[0]->stats.renewed, CALLS);
+    assert_int_equal(crowd->factories[0]->stats.renewed - before, CALLS);
     assert_in_range(renewals(world), CALLS, CALLS + DLOCKI_FLIGHT_MAX);
     crowd->factories[0]->reply_timeout_ms = 5000;
     end(crowd);
@@ -244,6 +248,7 @@ TEST(scripts_and_connections_that_are_gone_are_no_matter)
 TEST(a_server_that_says_later_is_asked_at_a_pace)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
+    crowd_open_inbox(0, "k");
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
     struct world *world = crowd->world;
     int64_t ends = record_of(&call->lock)->_valid_until;
@@ -335,6 +340,7 @@ TEST(what_is_taken_away_is_lost_at_once)
 {
     for (int64_t at = 40; at < 2100; at += 3) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
+        crowd_open_inbox(0, "k");
         struct world *world = crowd->world;
         struct call *call = crowd_take(crowd, 0, "k", &renewed);
         int64_t taken;
@@ -362,9 +368,9 @@ TEST(what_is_taken_away_during_an_extend_is_lost)
 {
     for (int64_t at = 1; at < 4 * LATENCY; at++) {
         struct crowd *crowd = crowd_begin(1, LATENCY);
+        crowd_open_inbox(0, "k");
         struct world *world = crowd->world;
         struct call *call = crowd_take(crowd, 0, "k", &renewed);
-        crowd_run(crowd, 4 * LATENCY); /* the inbox is subscribed */
         world_fault(world, FAULT_DELAY, DLOCKI_COMMAND_EXTEND)->delay_ms = 4 * LATENCY;
         call->told = 0;
         assert_true(dlock_extend_start(&call->lock, 0, crowd_done, call));
@@ -467,6 +473,7 @@ TEST(an_answer_that_nobody_has_read_yet_is_not_overdue)
 TEST(a_release_that_is_not_begun_leaves_the_renewal_alone)
 {
     struct crowd *crowd = crowd_begin(1, LATENCY);
+    crowd_open_inbox(0, "k");
     dlock_factory *factory = crowd->factories[0];
     struct call *call = crowd_take(crowd, 0, "k", &renewed);
     crowd_run(crowd, record_of(&call->lock)->_wake_at + 1 - crowd->world->now);
@@ -520,6 +527,7 @@ TEST(after_max_hold_ms_it_is_not_renewed_and_others_get_in)
     for (int64_t most = 100; most < 9000; most += 233) {
         dlock_options options = {.expiry_ms = EXPIRY, .auto_renew = true, .max_hold_ms = most};
         struct crowd *crowd = crowd_begin(2, LATENCY);
+        crowd_open_inbox(0, "k");
         struct world *world = crowd->world;
         struct call *call = crowd_take(crowd, 0, "k", &options);
         struct call *next = crowd_acquire(crowd, 1, "k", &waits);
@@ -546,6 +554,7 @@ TEST(after_max_hold_ms_no_renewal_is_tried_again)
     static const dlock_options options = {
         .expiry_ms = EXPIRY, .auto_renew = true, .max_hold_ms = 1500};
     struct crowd *crowd = crowd_begin(1, LATENCY);
+    crowd_open_inbox(0, "k");
     struct world *world = crowd->world;
     struct call *call = crowd_take(crowd, 0, "k", &options);
     world_answer(world, DLOCKI_COMMAND_EXTEND, "-LOADING x\r\n")->times = 0;
@@ -1088,7 +1097,7 @@ TEST(a_login_says_who_it_is)
         world->password = names[i % 3];
         world->needs_password = i > 0;
         call = crowd_take(crowd, 0, "k", &renewed);
-        crowd_run(crowd, 100);
+        outlast_short_hold();
         assert_int_equal(witness.size, sizeof longest);
         assert_string_equal(witness.saw_username, names[i / 3]); /* by the second: the inbox */
         assert_string_equal(witness.saw_password, names[i % 3]);

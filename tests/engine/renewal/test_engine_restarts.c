@@ -12,6 +12,15 @@ enum {
 
 /* --------------------------------------------------------------------------------------- scenes */
 
+static uint64_t renewed_before;
+
+/* The renewal that opens an inbox is not part of the scene. */
+static void begin_with_inbox(const char *key)
+{
+    crowd_open_inbox(0, key);
+    renewed_before = stats_of(the_crowd.factories[0]).renewed;
+}
+
 /* The factory's last call is for a key that another master of a cluster has. */
 static struct call *holder_on(const struct setup *setup, bool has_inbox)
 {
@@ -21,6 +30,7 @@ static struct call *holder_on(const struct setup *setup, bool has_inbox)
         world_switches(on(i))->no_subscribe = !has_inbox && !server_at(i)->sentinel;
     }
 
+    begin_with_inbox("k");
     struct call *holder = crowd_take(&the_crowd, 0, "k", LONG);
     works_again(holder->factory, "b");
     run(5 * SECOND);
@@ -36,7 +46,7 @@ static void assert_lost_within(int64_t span, const struct call *holder)
 
 static uint64_t renewals(void)
 {
-    return stats_of(the_crowd.factories[0]).renewed;
+    return stats_of(the_crowd.factories[0]).renewed - renewed_before;
 }
 
 static void keep_cutting(enum side side, int64_t pause, int64_t span)
@@ -162,6 +172,7 @@ TEST(the_renewal_thread_polls_a_connection_that_calls_have_left)
 TEST(only_the_renewed_locks_of_that_server_are_renewed)
 {
     holder_on(&masters, true);
+    begin_with_inbox("b");
     crowd_take(&the_crowd, 0, "b", LONG);
     crowd_take(&the_crowd, 0, "{k}plain", ONCE);
     crowd_take(&the_crowd, 0, "{k}over", WITH(.auto_renew = true, .max_hold_ms = 1));

@@ -9,7 +9,7 @@ static struct call *tls_holder(int64_t lease_ms)
     const dlock_options renewed = {.expiry_ms = lease_ms, .auto_renew = true};
     struct call *holder = crowd_take(crowd, 0, "k", &renewed);
 
-    crowd_run(crowd, 100);
+    outlast_short_hold();
     the_tls.handshakes = 0;
     return holder;
 }

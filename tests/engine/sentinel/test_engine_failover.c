@@ -17,6 +17,7 @@ static struct call *hold_and_fail_over(const dlock_options *options, int64_t aft
     master = (struct model_master){"main", "old", 6379, 0};
     model_switches(sentinel)->master = &master;
     crowd_join(&the_crowd, &fake_kernel, NULL);
+    crowd_open_inbox(0, "k");
     struct call *call = crowd_take(&the_crowd, 0, "k", options);
     run(after_ms);
     master = (struct model_master){"main", "new", 6379, 1};

@@ -72,6 +72,7 @@ TEST(votes_that_come_late_still_count)
             sentinel(i)->now_errno = way / 2 ? ECONNREFUSED : 0;
         }
         call = crowd_take(crowd, 0, "j", &renewed);
+        outlast_short_hold();
         crowd->meddled = true;
         world_delete(crowd->world, "j");   /* the true master does not have it */
         sentinel(1)->now_errno = 0;

@@ -192,6 +192,12 @@ TEST(a_lease_is_renewed_once_in_a_quarter_of_it, LIVE_CLOSED)
     for (EITHER(mode)) {
         dlock_options options = renewed(3000, NULL);
         FRESH(dlock_lock, lock);
+        /* The first long hold opens the inbox, which costs a renewal of its own. */
+        dlock_options first = renewed(1000, NULL);
+        assert_yes(take(live, mode, &lock, "other", &first), &lock);
+        wait_for_renewals(live, mode, stats_of(live->factory).renewed, 2);
+        assert_yes(give_back(live, mode, &lock), &lock);
+
         int64_t start = now_ms();
         assert_yes(take(live, mode, &lock, "k", &options), &lock);
         uint64_t before = stats_of(live->factory).renewed;
