@@ -82,6 +82,13 @@ static bool dlocki_awaits_release(dlocki_link *link)
     return false;
 }
 
+/* The inbox opens only for a holder, and each lock that is acquired before then costs a renewal. */
+static bool dlocki_inbox_awaits_grant(const dlocki_node *node)
+{
+    const dlocki_record *first = node->acks->kept->flight.lock;
+    return node->listeners == 0 && node->subscription == 0 && first != NULL && first->_hears_breaks;
+}
+
 /* No acquire is sent while a WAIT blocks. So one WAIT should also cover the commands that wait for
  * room on the link. Until the first grant arrives, it also waits for threads that are likely to
  * acquire next: those that are waking up, or whose releases are about to end. So no WAIT gets
@@ -96,7 +103,8 @@ static bool dlocki_wait_gathers(dlocki_node *node)
         bool are_waking = factory->handles.last_roused != NULL;
         return is_crowded || are_waking || dlocki_awaits_release(&node->link);
     }
-    return is_crowded && factory->now - acks->kept->flight.sent_at < factory->replicas_timeout_ms;
+    return is_crowded && !dlocki_inbox_awaits_grant(node) &&
+           factory->now - acks->kept->flight.sent_at < factory->replicas_timeout_ms;
 }
 
 /* Sends one WAIT for all writes so far. It waits for a count only while a replica is missing. If

@@ -99,6 +99,31 @@ TEST(only_a_master_with_replicas_gives_a_reserve)
     }
 }
 
+TEST(one_renewal_adds_the_reserve_and_follows_the_new_inbox)
+{
+    master_begin(PLAIN, 1);
+    struct call *call = granted(UNNAMED);
+    run(SECOND);
+    assert_int_equal(seen_count(EXTEND), 1);
+    assert_relies_on(call, LONG, SECOND);
+    scene_end();
+}
+
+TEST(of_many_first_locks_only_a_few_are_renewed_for_the_new_inbox)
+{
+    enum { LOCKS = CROWD_CALLS };
+    master_begin(PLAIN, 1);
+    for (int i = 0; i < LOCKS; i++) {
+        char key[16];
+        (void)snprintf(key, sizeof key, "k%d", i);
+        crowd_acquire(&the_crowd, 0, key, UNNAMED);
+    }
+    run(SECOND);
+    assert_int_equal(seen_count(ASK), LOCKS);
+    assert_in_range(seen_count(EXTEND), 1, LOCKS * 3 / 4);
+    scene_end();
+}
+
 TEST(a_named_lease_gets_no_reserve)
 {
     master_begin_counted(PLAIN, 1);
