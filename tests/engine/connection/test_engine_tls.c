@@ -678,6 +678,22 @@ TEST(without_memory_no_connection_is_secured)
     assert_true(refused > 5);
 }
 
+TEST(many_short_holds_with_no_options_need_no_second_handshake)
+{
+    for (int asks_renewal = 0; asks_renewal < 2; asks_renewal++) {
+        struct crowd *crowd = two_begin(TLS1_3_VERSION);
+        const dlock_options options = {.auto_renew = asks_renewal};
+        for (int i = 0; i < 2 * DLOCKI_MANY_LOCKS; i++) {
+            char key[16];
+            (void)snprintf(key, sizeof key, "k%d", i);
+            crowd_acquire(crowd, 0, key, &options);
+        }
+        crowd_run(crowd, DLOCKI_SHORT_HOLD_MS - 1);
+        assert_int_equal(world_inbox_count(crowd->world), asks_renewal);
+        crowd_close(crowd);
+    }
+}
+
 int main(void)
 {
     if (CRYPTO_set_mem_functions(count_malloc, count_realloc, count_free) != 1) {
