@@ -2,11 +2,13 @@
 -- runs this twice, before and after a WAIT: see net/replicas/proof.h.
 -- KEYS: lock, queue, fence. ARGV: the letter of the message. Replies 0.
 -- The message is "letter owner fence lease-end master-offset history replica-offset...".
-local owner, lease = call('GET', lock_key), call('PTTL', lock_key)
-if not owner then return 0 end
+local owner = call('GET', lock_key)
+if not owner or string.sub(owner, 1, 4) ~= 'dl1-' then return 0 end
 
+-- The clock comes first, so that a stall of the server makes the lease seem shorter.
 local read_clock = include 'shared/read_clock'
-local now, info = read_clock(), call('INFO', 'replication')
+local now = read_clock()
+local lease, info = call('PTTL', lock_key), call('INFO', 'replication')
 local _, offset_at = string.find(info, '\nmaster_repl_offset:', 1, true)
 local _, history_at = string.find(info, '\nmaster_replid:', 1, true)
 if not now or not offset_at or not history_at then return 0 end

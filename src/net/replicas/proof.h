@@ -22,11 +22,12 @@
 #include "net/flights.h"
 
 /* Do this connection's replicas all work, and does it know that from a recent count? Only an
- * extend can write a label or confirm a sharer. */
+ * extend can write a label or confirm a sharer, and the shortest leases must meet no WAIT. */
 static bool dlocki_proof_can_serve(const dlocki_record *lock)
 {
     const dlocki_node *node = lock->_home;
-    if (dlocki_is_alone(node) || lock->_label[0] != 0 || lock->_options.holders != 0) {
+    if (dlocki_is_alone(node) || lock->_label[0] != 0 || lock->_options.holders != 0 ||
+        dlocki_skips_replicas(lock)) {
         return false;
     }
 
@@ -35,6 +36,12 @@ static bool dlocki_proof_can_serve(const dlocki_record *lock)
     return node->acks->history[0] != 0 && !dlocki_count_is_due(replicas, now) &&
            dlocki_replicas_state(replicas, now) == DLOCKI_REPLICAS_COMPLETE &&
            !dlocki_is_paused(node) && !dlocki_is_doubted(&node->link);
+}
+
+/* The time for which the next holder waits for the second report. */
+static int64_t dlocki_proof_patience_ms(const dlocki_node *node)
+{
+    return 2 * (node->acks->lag_ms + node->link.trip_ms) + DLOCKI_PROOF_MS;
 }
 
 /* --- the releaser */
@@ -87,6 +94,19 @@ static void dlocki_proof_offer(dlocki_node *node, const dlocki_record *lock)
     dlocki_put_report(link, lock, "a");
 }
 
+/* Until when does a close wait for second reports? The server drops them with the connection. */
+static int64_t dlocki_proofs_owed_until(const dlock_factory *factory)
+{
+    int64_t until = 0;
+    DLOCKI_EACH_NODE (node, factory) {
+        const dlocki_acks *acks = node->acks;
+        if (acks != NULL && acks->asked_for_proof && acks->hands_over) {
+            until = dlocki_most(until, dlocki_plus(acks->asked_at, dlocki_proof_patience_ms(node)));
+        }
+    }
+    return until;
+}
+
 /* --- the next holder */
 
 /* A cluster sends each message to all nodes, so a report may be an old master's. The refusal and
@@ -118,8 +138,7 @@ static int64_t dlocki_report_date(const dlocki_record *lock, const dlocki_messag
 static void dlocki_proof_await(dlocki_record *lock, const dlocki_message *report)
 {
     dlock_factory *factory = lock->_factory;
-    const dlocki_node *node = lock->_home;
-    const int64_t patience_ms = 2 * (node->acks->lag_ms + node->link.trip_ms) + DLOCKI_PROOF_MS;
+    const int64_t patience_ms = dlocki_proof_patience_ms(lock->_home);
     if (dlocki_least(lock->_deadline - factory->now, lock->_lease_ms) < 4 * patience_ms) {
         return;
     }

@@ -110,6 +110,57 @@ TEST(no_proof_is_offered_where_it_would_not_pay)
     }
 }
 
+TEST(a_lease_that_skips_the_replicas_gets_no_wait_for_a_proof)
+{
+    const dlock_options brief = {.expiry_ms = 900, .wait_ms = AGES};
+    begin(1, HOP);
+    struct call *holder = hot_holder(&brief);
+    hand_off_ms(holder, queued(0, &brief));
+    assert_int_equal(seen_count(REPORT) + seen_count(WAIT), 0);
+    end();
+}
+
+/* The server would drop the second report with the connection. */
+TEST(a_close_waits_for_its_proof_as_long_as_the_next_holder_does)
+{
+    static const int64_t delays_ms[] = {2 * HOP, 200};
+    for (size_t i = 0; i < COUNT(delays_ms); i++) {
+        begin(1, HOP);
+        struct call *holder = hot_holder(PATIENT);
+        struct call *waiter = queued(0, PATIENT);
+        reply_late(WAIT, delays_ms[i]);
+        crowd_release(holder);
+        assert_succeeds(SETTLE, holder);
+
+        const int64_t began_at = the_world.now;
+        dlock_close(the_crowd.factories[1]);
+        the_crowd.factory_count = 1;
+        assert_int_equal(the_world.now - began_at, 2 * HOP + (i == 0 ? 0 : DLOCKI_PROOF_MS));
+        assert_succeeds(PAUSE, waiter);
+        end();
+    }
+}
+
+TEST(a_report_does_not_publish_the_token_of_another_library)
+{
+    begin(1, HOP);
+    ghost_hold(&the_world, "k", AGES);
+    struct call *waiter = queued(0, PATIENT);
+    char token[] = "dl1-0000000000000000";
+    memcpy(token, "its-", 4);
+    memcpy(token + 4, the_crowd.factories[0]->id, 16);
+    model_key_set(the_world.model, 0, "k", 1, token, strlen(token), MODEL_NEVER);
+
+    struct fault *message = world_fault(&the_world, FAULT_DROP_REPLY, A_MESSAGE);
+    message->skip = 1;
+    ghost_run(&the_world, SCRIPT_TEXT(REPORT), "k", "o", "");
+    assert_int_equal(message->skip, 1);
+
+    world_delete(&the_world, "k");
+    assert_succeeds(CHECK, waiter);
+    end();
+}
+
 TEST(a_release_that_finds_no_waiter_ends_the_offers)
 {
     begin(1, HOP);
