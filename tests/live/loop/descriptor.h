@@ -69,6 +69,12 @@ TEST(the_descriptor_wakes_when_a_renewal_is_due, LIVE)
     dlock_options options = {.expiry_ms = 9000, .auto_renew = true};
     dlock_lock lock = DLOCK_INIT;
     warm_up(live->factory);
+    /* The first long hold opens the inbox, which costs a renewal of its own. */
+    assert_yes(loop_acquire(live->factory, &lock, "first", &options), &lock);
+    while (inboxes(&live->server) == 0) {
+        (void)loop_for(live->factory, 50);
+    }
+    assert_yes(loop_release(live->factory, &lock), &lock);
     (void)loop_for(live->factory, 1500);    /* until no command has a time that could be over */
     int64_t start = now_ms();
     assert_yes(loop_acquire(live->factory, &lock, "k", &options), &lock);

@@ -1186,7 +1186,9 @@ TEST(the_thread_costs_nothing_and_stands_in_nobodys_way, LIVE_CLOSED)
     FRESH(dlock_lock, lock);
     FRESH(dlock_lock, other);
     assert_yes(dlock_acquire(live->factory, &lock, "k", &options), &lock);
-    inboxes_wait(&live->server, 1);
+    while (stats_of(live->factory).renewed == 0) {   /* once, for the new inbox */
+        pause_ms(5);
+    }
     int64_t heard = server_heard(&live->server);
     int64_t busy = cpu_ms();
     pause_ms(1500);
