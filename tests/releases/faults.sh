@@ -91,10 +91,13 @@ judge() {
 
 crash() { restart "$master" KILL; }
 
+has_inboxes() { is "$(ask "$master" pubsub channels | grep -c .)" "$1"; }
+
 witness_enters() {
+    until_true 20 has_inboxes 0 || return
     acts new witness holder renew
     witness=$!
-    until_true 20 has_noted witness 'holder enters' && pause $witness
+    until_true 20 has_noted witness 'holder enters' && until_true 20 has_inboxes 1 && pause $witness
 }
 witness_returns() {
     kill -CONT $witness
@@ -132,10 +135,9 @@ rival_races() {
 
 # The break's message is in the holder's socket, and the crash erases the break itself.
 rival_breaks() {
-    until_true 20 all_listen && pause $holders && rivals break && all_note 'rival breaks' &&
+    until_true 20 has_inboxes 5 && pause $holders && rivals break && all_note 'rival breaks' &&
         crash && holders_return
 }
-all_listen() { is "$(ask "$master" pubsub channels | grep -c .)" 5; }
 
 check_crashes() {
     check "$version: a server starts" serve "save ''"

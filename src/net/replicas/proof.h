@@ -119,8 +119,8 @@ static bool dlocki_report_is_ours(const dlocki_record *lock, const dlocki_messag
            (lock->_options.no_fence || report->fence == lock->_fence);
 }
 
-/* The time by our clock from which the lease counts, as in dlocki_hand_off_accept. NEVER: too little
- * of it is left, so it needs the extend. */
+/* The time by our clock from which the lease counts, as in dlocki_hand_off_accept. NEVER: too
+ * little of it is left, so it needs the extend. */
 static int64_t dlocki_report_date(const dlocki_record *lock, const dlocki_message *report)
 {
     const int64_t now = lock->_factory->now;

@@ -52,7 +52,7 @@ static void end(void)
     scene_end();
 }
 
-/* ---------------------------------------------------------------------------------- the releaser */
+/* --------------------------------------------------------------------------------- the releaser */
 
 TEST(a_proven_hand_off_needs_no_extend)
 {
@@ -146,9 +146,8 @@ TEST(a_report_does_not_publish_the_token_of_another_library)
     begin(1, HOP);
     ghost_hold(&the_world, "k", AGES);
     struct call *waiter = queued(0, PATIENT);
-    char token[] = "dl1-0000000000000000";
-    memcpy(token, "its-", 4);
-    memcpy(token + 4, the_crowd.factories[0]->id, 16);
+    char token[32];
+    (void)snprintf(token, sizeof token, "its-%.16s", the_crowd.factories[0]->id);
     model_key_set(the_world.model, 0, "k", 1, token, strlen(token), MODEL_NEVER);
 
     struct fault *message = world_fault(&the_world, FAULT_DROP_REPLY, A_MESSAGE);
@@ -190,7 +189,7 @@ TEST(the_releasers_next_ask_gets_no_wait)
     end();
 }
 
-/* ------------------------------------------------------------------------------- the next holder */
+/* ------------------------------------------------------------------------------ the next holder */
 
 TEST(a_replica_that_lacks_the_grant_leaves_it_unproven)
 {
@@ -274,14 +273,13 @@ static void reports_forge(int64_t fence_error, const char *history)
 {
     const char *owner = world_holder(&the_world, "k");
     const double fence = model_key_score(world_find(&the_world, "{k}:fence"), "f", 1, 0);
+    const int64_t ends_us = server_now_us(&the_world) + world_lease(&the_world, "k") * 1000;
     char channel[32];
     char text[200];
-    snprintf(channel, sizeof channel, "dlock:%.16s", owner + 4);
+    (void)snprintf(channel, sizeof channel, "dlock:%.16s", owner + 4);
     for (const char *letter = "oa"; *letter != 0; letter++) {
-        snprintf(text, sizeof text, "%c %s %.0f %lld %d %s %d", *letter, owner,
-                 fence + (double)fence_error,
-                 (long long)(server_now_us(&the_world) + world_lease(&the_world, "k") * 1000),
-                 OFFSET, history, OFFSET);
+        (void)snprintf(text, sizeof text, "%c %s %.0f %lld %d %s %d", *letter, owner,
+                       fence + (double)fence_error, (long long)ends_us, OFFSET, history, OFFSET);
         model_publish(the_world.model, channel, text);
     }
 }
