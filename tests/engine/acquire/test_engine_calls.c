@@ -36,6 +36,7 @@ TEST(no_acquire_begins_after_stop)
 TEST(renewals_go_on_after_an_extend_that_failed)
 {
     struct call *call = scene_holder(&renews);
+    outlast_short_hold();   /* or the new inbox would plan a renewal */
     world_answer(&the_world, EXTEND, SAYS_LATER);
     assert_no(dlock_extend(&call->lock, 0), &call->lock, DLOCK_UNREACHABLE);
     run(2 * LEASE);

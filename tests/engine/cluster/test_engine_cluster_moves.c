@@ -175,6 +175,7 @@ TEST(a_grant_is_not_dated_by_the_clock_of_the_old_master)
         cluster_begin_without_replicas(2);
         server_at(TARGET)->ahead_ms = aheads[i / 2];
         crowd_take(&the_crowd, 0, "a", RENEWED);
+        outlast_short_hold();
         struct call *holder = holder_in(1, ONCE);
         struct call *waiter = waiter_in(0, PATIENT);
         move_slot(TARGET);
@@ -221,6 +222,7 @@ TEST(a_grant_that_arrives_in_two_inboxes_counts_once)
     for (int slow = HOME; slow <= TARGET; slow++) {
         dlock_factory *factory = cluster_begin_without_replicas(2);
         crowd_take(&the_crowd, 0, "a", RENEWED);
+        outlast_short_hold();
         struct call *holder = holder_in(1, ONCE);
         struct call *waiter = waiter_in(0, PATIENT);
         server_at(slow)->latency_ms = 3;
