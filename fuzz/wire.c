@@ -291,8 +291,6 @@ static void outcome_add(struct outcome *outcome, const struct mode *mode, dlocki
         }
         message->owner = outcome->texts[n];
         message->key = outcome->texts[n];
-        message->history = outcome->texts[n];
-        message->replicas = (dlocki_part){outcome->texts[n], outcome->texts[n]};
     } else {
         dlocki_verdict *verdict = &outcome->verdicts[n];
         *verdict = dlocki_judge(mode->kind, mode->fenced, mode->expiry_ms, reply);
@@ -365,6 +363,8 @@ static void outcomes_compare(const struct outcome *one, const struct outcome *ot
         verdicts[0].label = verdicts[1].label;
         messages[0].owner = messages[1].owner;
         messages[0].key = messages[1].key;
+        messages[0].history = messages[1].history;
+        messages[0].replicas = messages[1].replicas;
         FUZZ_CHECK(memcmp(&verdicts[0], &verdicts[1], sizeof verdicts[0]) == 0);
         FUZZ_CHECK(memcmp(&messages[0], &messages[1], sizeof messages[0]) == 0);
         FUZZ_CHECK(memcmp(one->texts[i], other->texts[i], sizeof one->texts[i]) == 0);
