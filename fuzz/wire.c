@@ -251,6 +251,12 @@ static void message_check(const dlocki_message *message, const char *bytes, size
             FUZZ_CHECK(fuzz_word_is(&reply, 2, payload));
             break;
         }
+        if (message->kind != DLOCKI_MESSAGE_GRANT) {   /* small/message.h checks its fields */
+            snprintf(payload, sizeof payload, "%c %.36s ",
+                     message->kind == DLOCKI_MESSAGE_PROMISE ? 'o' : 'a', message->owner);
+            FUZZ_CHECK(reply.lengths[2] > 39 && memcmp(reply.texts[2], payload, 39) == 0);
+            break;
+        }
         FUZZ_CHECK(message->fence < (uint64_t)DLOCKI_NUMBER_MAX && message->now_us > 0 &&
                    message->now_us < DLOCKI_NUMBER_MAX);
         snprintf(payload, sizeof payload, "g %.36s ", message->owner);
