@@ -111,7 +111,8 @@ bool __wrap__ZN11__sanitizer23IsAccessibleMemoryRangeEmm(uintptr_t, uintptr_t)
 
 const char *__asan_default_options()
 {
-    return "detect_stack_use_after_return=1:handle_abort=1";
+    /* A fork can copy the lock of the common quarantine, and a child would spin on it. */
+    return "detect_stack_use_after_return=1:handle_abort=1:thread_local_quarantine_size_kb=262144";
 }
 
 /* The program counts its threads itself, when it has closed its factory. */
