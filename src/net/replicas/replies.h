@@ -425,8 +425,8 @@ static void dlocki_recount_after_miss(dlocki_node *node)
     }
 }
 
-/* A WAIT has ended. If no reply is held back, its own may have lain unread, and shows no time. The
- * WAIT of a proof has held up the releaser's next ask, and the lock's next holder as well. */
+/* A WAIT has ended. It is timed only if a call has waited for it, because its reply may otherwise
+ * be read late. The WAIT of a proof has delayed both our next ask and the lock's next holder. */
 static void dlocki_wait_time_note(dlocki_node *node)
 {
     dlocki_acks *acks = node->acks;
