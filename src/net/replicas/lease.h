@@ -40,9 +40,13 @@ static void dlocki_reserve_add(const dlocki_node *node, dlocki_record *lock)
     }
 }
 
-/* Call before the handle's command is written. */
+/* Call before the handle's command is written. A renewal may be sent long after it was due, and
+ * must then cover only what is left of the validity. */
 static inline void dlocki_lease_choose(const dlocki_node *node, dlocki_record *lock)
 {
+    if (lock->_phase == DLOCKI_PHASE_RENEW) {
+        lock->_lease_ms = dlocki_lease_covering(lock, node->factory->now, lock->_wanted_ms);
+    }
     if (lock->_has_default_lease && !dlocki_is_alone(node)) {
         dlocki_reserve_add(node, lock);
     }

@@ -107,6 +107,22 @@ TEST(a_second_call_compares_the_rival_with_the_first_call)
     }
 }
 
+/* The rival's fence alone would date its grant before the first call. */
+TEST(a_second_call_succeeds_if_the_debt_of_the_first_has_released_the_lock)
+{
+    dlock_lock *lock = &working_holder(ONCE)->lock;
+    world_answer(&the_world, RELEASE, SAYS_LATER);
+    assert_no(dlock_release(lock), lock, DLOCK_UNREACHABLE);
+    the_world.jump_ms -= WORK / 2;
+    run(PAUSE);
+    assert_null(world_find(&the_world, "k"));
+
+    holder_in(1, ONCE);
+    clock_jumps(&the_world);
+    assert_yes(dlock_release(lock), lock);
+    results_end();
+}
+
 TEST(a_hand_off_is_no_earlier_rival_even_if_the_clock_jumps)
 {
     for (int reads = 0; reads < 2; reads++) {

@@ -217,6 +217,24 @@ TEST(with_replicas_0_a_recent_hand_off_needs_no_extend)
     }
 }
 
+TEST(a_check_that_is_sent_late_does_not_lengthen_a_lease_that_is_not_renewed)
+{
+    cluster_begin_without_replicas(1);
+    struct call *holder = holder_in(0, ONCE);
+    const int64_t ends_at = the_world.now + world_lease(on(HOME), "k");
+    struct fault *busy = several_fault(TARGET, FAULT_ANSWER, EXTEND);
+    busy->text = "-TRYAGAIN Multiple keys request during rehashing of slot\r\n";
+    busy->times = 8;
+    move_slot(TARGET);
+    crowd_acquire(&the_crowd, 0, "{k}2", ONCE);   /* it learns of the move */
+
+    run(LEASE / 2);
+    assert_int_equal(world_seen(on(TARGET), EXTEND), 9);
+    assert_true(dlock_is_acquired(&holder->lock));
+    assert_in_range(the_world.now + world_lease(on(TARGET), "k"), ends_at, ends_at + 2 * SETTLE);
+    servers_end();
+}
+
 TEST(a_grant_that_arrives_in_two_inboxes_counts_once)
 {
     for (int slow = HOME; slow <= TARGET; slow++) {
