@@ -78,6 +78,7 @@ void deferral_note(struct world *world, const struct server *server, const struc
     }
 
     counts->deferred++;
+    world->clients[socket->client].last_deferred_at = world->now;
     struct hand *hand = asker_of(world, socket, order->owner);
     if (hand != NULL) {
         note_first(world, &hand->deferred_at);
@@ -88,6 +89,12 @@ void deferral_note(struct world *world, const struct server *server, const struc
     if (server->number == world->restarts.server) {
         note_first(world, &world->restarts.deferred_at);
     }
+}
+
+bool may_repeat_undos(const struct world *world, const struct client *client)
+{
+    const int64_t over_at = client->last_deferred_at + PERIOD_US + WAIT_US + SLACK_US;
+    return client->last_deferred_at != 0 && world->now <= over_at + 4 * longest_trip_us(world);
 }
 
 void deferrals_forget(struct world *world, const struct server *server)
@@ -172,6 +179,12 @@ static int64_t call_deferred_at(const struct hand *hand)
         at = most(at, batch[i].deferred_at);
     }
     return at >= hand->began_at ? at : 0;
+}
+
+int64_t grace_ends_at(const struct hand *hand)
+{
+    const int64_t deferred_at = call_deferred_at(hand);
+    return deferred_at != 0 ? deferred_at + PERIOD_US + DRIFT_US : 0;
 }
 
 /* The second begins when the client reads the reply. A fault can delay that until wait_ms ends, and

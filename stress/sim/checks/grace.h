@@ -15,12 +15,18 @@ bool is_young(const struct world *world, const struct server *server);
 void deferral_note(struct world *world, const struct server *server, const struct socket *socket,
                    const struct order *order);
 
+/* Has the client's grace period just ended? It then repeats the undos that it has sent in it. */
+bool may_repeat_undos(const struct world *world, const struct client *client);
+
 /* The server has crashed, so no earlier wait counts. */
 void deferrals_forget(struct world *world, const struct server *server);
 
 /* A master has executed a command about a lock. */
 void judge_grace(struct world *world, const struct server *server, const struct socket *socket,
                  const struct order *order, const struct scene *scene);
+
+/* When does the grace period that this acquire has met end? 0: it has met none. */
+int64_t grace_ends_at(const struct hand *hand);
 
 /* For how long after its start may a young server make this acquire last? 0: it has met none. */
 int64_t deferred_wait_us(const struct hand *hand);

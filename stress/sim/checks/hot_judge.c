@@ -87,13 +87,14 @@ static void note_arrival(struct world *world, const struct order *order)
     }
 }
 
-void judge_hot_command(struct world *world, const struct order *order, const struct scene *scene)
+void judge_hot_command(struct world *world, const struct socket *socket, const struct order *order,
+                       const struct scene *scene)
 {
     if (order->key != HOT_KEY) {
         return;
     }
     if (world->hot.is_calm) {
-        judge_timeout_command(world, order, scene);
+        judge_timeout_command(world, socket, order, scene);
     }
 
     world->counts->hot.step_outs += scene->steps_out;

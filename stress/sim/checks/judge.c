@@ -336,6 +336,20 @@ static int64_t held_up_until(const struct client *client)
     return most(client->awaits_until, stall_is_over_at(client->world));
 }
 
+/* No grant is accepted while a new connection to a sentinel awaits its vote, or during the grace
+ * period, in which a client that has had its own can hand the lock over. */
+void judge_promptness(struct world *world, const struct hand *hand)
+{
+    const int64_t at = granted_at(hand, &world->servers[hand->server].places[hand->key]);
+    const int64_t since = most(at, most(held_up_until(hand->client), grace_ends_at(hand)));
+    const int64_t knows_us = KNOWS_AFTER_US + far_trips_us(world, 4);
+    if (at >= world->strict_at && !hand->client->hurries &&
+        world->now - since > (awaits_replicas(hand->client) ? 3 * knows_us : knows_us)) {
+        find(world, "client %d.%d knew only after %lld ms that lock%d was its own",
+             hand->client->number, hand->number, (long long)((world->now - at) / MS), hand->key);
+    }
+}
+
 /* One server has granted the lock. */
 static void judge_single_grant(struct world *world, struct hand *hand)
 {
@@ -358,15 +372,7 @@ static void judge_single_grant(struct world *world, struct hand *hand)
     if (fence > place->fence || (fence != 0 && place->may_repeat)) {
         place->fence = fence;
     }
-    /* No grant is accepted while a new connection to a sentinel awaits its vote. */
-    int64_t since = most(granted_at(hand, place), held_up_until(hand->client));
-    int64_t knows_us = KNOWS_AFTER_US + far_trips_us(world, 4);
-    if (granted_at(hand, place) >= world->strict_at && !hand->client->hurries &&
-        world->now - since > (awaits_replicas(hand->client) ? 3 * knows_us : knows_us)) {
-        find(world, "client %d.%d knew only after %lld ms that lock%d was its own",
-             hand->client->number, hand->number,
-             (long long)((world->now - granted_at(hand, place)) / MS), hand->key);
-    }
+    judge_promptness(world, hand);
 }
 
 static void judge_grant(struct world *world, struct hand *hand)

@@ -41,6 +41,9 @@ void judge_confirming(const struct hand *hand);
 /* An acquire has returned this fence. */
 void judge_growth(struct world *world, const struct hand *hand, uint64_t fence);
 
+/* The hand has been told of its grant. If all is well, that must come at once. */
+void judge_promptness(struct world *world, const struct hand *hand);
+
 /* A call has ended. */
 void judge_told(struct hand *hand, enum doing was, bool answer);
 

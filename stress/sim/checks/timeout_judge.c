@@ -2,10 +2,12 @@
  *
  * - A waiter ends with the lock, TIMEOUT or BUSY, and a call for a free key gets it.
  * - A stall of 40 ms costs no connection. A longer one costs none that only carries a step-out.
- * - A wait ends with at most two scripts a server on average, and they run no INFO.
+ * - A wait ends with at most two scripts a server on average, and they run no INFO. Only an
+ *   undo that is repeated after a young server's grace period does.
  * - A step-out does not give up a ticket that an ask would have served. */
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/confirmation.h"
+#include "stress/sim/checks/grace.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/witness.h"
 #include "stress/sim/clients/hot.h"
@@ -136,8 +138,8 @@ static bool ends_a_wait(struct world *world, const struct order *order, const st
     }
 }
 
-void judge_timeout_command(struct world *world, const struct order *order,
-                           const struct scene *scene)
+void judge_timeout_command(struct world *world, const struct socket *socket,
+                           const struct order *order, const struct scene *scene)
 {
     if (scene->steps_out) {
         judge_seat_left(world, order, scene);
@@ -148,7 +150,7 @@ void judge_timeout_command(struct world *world, const struct order *order,
 
     /* On Redis 6.2, scripts check the role without INFO, so the judge goes by the command. */
     bool checks_role = order->command == COMMAND_GIVE_BACK && !scene->in_line && !order->skips_info;
-    world->hot.infos += checks_role;
+    world->hot.infos += checks_role && !may_repeat_undos(world, &world->clients[socket->client]);
     world->hot.end_scripts++;
 }
 

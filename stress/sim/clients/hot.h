@@ -95,7 +95,8 @@ int64_t hot_distance_us(const struct world *world, int client, int server);
 /* When does a hand that has just become idle ask again? */
 int64_t hot_asks_at(struct world *world);
 
-void judge_hot_command(struct world *world, const struct order *order, const struct scene *scene);
+void judge_hot_command(struct world *world, const struct socket *socket, const struct order *order,
+                       const struct scene *scene);
 void judge_hot_acquire(struct world *world, const struct hand *hand, bool answer);
 void judge_hot_end(struct world *world);
 void judge_quorum_turn(struct world *world, const struct order *order, const struct scene *scene);
@@ -115,8 +116,8 @@ int64_t stalls_next(const struct world *world);
 void stalls_run(struct world *world);
 
 /* Only for calm lives. */
-void judge_timeout_command(struct world *world, const struct order *order,
-                           const struct scene *scene);
+void judge_timeout_command(struct world *world, const struct socket *socket,
+                           const struct order *order, const struct scene *scene);
 void judge_timeout_result(struct world *world, const struct hand *hand, bool answer);
 void judge_timeout_close(struct world *world, const struct socket *socket);
 void judge_timeout_cost(struct world *world);

@@ -70,8 +70,7 @@ bool names_denies_id(const struct world *world, const struct socket *socket,
                      const struct order *order)
 {
     bool asks = word_is(&order->request, 0, "SENTINEL") && word_is(&order->request, 1, "MYID");
-    return asks && world->clients[socket->client].no_info &&
-           world->names.pods[HOSTS].shape != SHAPE_SEVERAL;
+    return asks && socket->no_info && world->names.pods[HOSTS].shape != SHAPE_SEVERAL;
 }
 
 /* -------------------------------------------------------------------------------------- answers */

@@ -24,7 +24,7 @@ static void reply_as_stranger(struct world *world, struct socket *socket, const 
     switches->run_id = is_foreign_master ? MASTER_ID : ID;
     switches->master_id = MASTER_ID;
     switches->watched = true;
-    switches->no_info = world->clients[socket->client].no_info;
+    switches->no_info = socket->no_info;
     switches->read_only = socket->route.is_replica;
     if (socket->route.is_replica) {
         switches->run_id = REPLICA_ID; /* a stranger that gets its address is another process */

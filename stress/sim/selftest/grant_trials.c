@@ -170,6 +170,18 @@ static bool trusts_the_mark(struct world *world, bool excuse)
     return is_granted_after(world, 2 * SECOND);
 }
 
+static bool learns_of_a_grant_late(struct world *world, bool excuse)
+{
+    struct hand *hand = hand_begin(world, ASKING);
+    world->strict_at = 0;
+    hand->deferred_at = world->now;
+    lock_store(world, &world->servers[0].places[0].holders);
+
+    world->now += excuse ? 1150 * MS : 1300 * MS;
+    judge_promptness(world, hand);
+    return world->broken;
+}
+
 /* --------------------------------------------------------------------------------------- grants */
 
 enum { OLD_FENCE = 100, LATER_FENCE = 200 };
@@ -215,11 +227,25 @@ static bool wastes_grants(struct world *world, bool excuse)
     lock_store(world, &scene.after);
     world->hot.flushed_at = world->now - (excuse ? 3 : 4) * longest_trip_us(world);
     for (int i = 0; i < 20; i++) {
-        judge_hot_command(world, &(struct order){.command = COMMAND_GIVE_BACK}, &scene);
+        judge_hot_command(world, world->sockets, &(struct order){.command = COMMAND_GIVE_BACK},
+                          &scene);
     }
 
     world->hot.is_calm = true;
     judge_hot_end(world);
+    return world->broken;
+}
+
+static bool runs_info_in_an_undo(struct world *world, bool excuse)
+{
+    const struct order undo = {.command = COMMAND_GIVE_BACK, .owner = OWNER, .has_ticket = true};
+    world->clients[0].last_deferred_at = world->now;
+    world->now += excuse ? 1100 * MS : 2 * SECOND;
+    world->ends_at = NEVER;
+    world->hot.waits = 1;
+
+    judge_timeout_command(world, socket_open(world), &undo, &(struct scene){0});
+    judge_timeout_cost(world);
     return world->broken;
 }
 
@@ -232,9 +258,11 @@ const struct trial grant_trials[] = {
     {hides_a_rival, "the server has lost the grant of the rival that its release hides"},
     {comes_first, "it gets a lock a second after the first ask that has had to wait"},
     {trusts_the_mark, "the server on which it relies on another client's wait is Redis 7"},
+    {learns_of_a_grant_late, "it learns of a grant as soon as its grace period has ended"},
     {shares_an_old_fence, "the old fence that it shares is that of a put-back"},
     {gets_the_fence_of_a_put_back, "it gets the old fence of a put-back as a sharer"},
     {confirms_a_hand_off, "the refusal before the hand-off that it confirms found no inbox"},
     {wastes_grants, "the grants that it wastes come within a few round trips of a SCRIPT FLUSH"},
+    {runs_info_in_an_undo, "the undo that runs INFO comes at the end of its grace period"},
     {NULL, NULL},
 };
