@@ -280,11 +280,20 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_kept_fail(dlocki_node *node, const d
     deliver(node, &kept->flight, is_kept ? &kept->verdict : &doubt);
 }
 
+/* Has this write waited for a replica that a plain URL has since given up? */
+static inline bool dlocki_has_waited(const dlocki_node *node, const dlocki_flight *flight)
+{
+    return node->factory->now - flight->sent_at >= DLOCKI_SILENCE_MS &&
+           dlocki_is_plain(node->factory) &&
+           flight->sent_at - node->acks->replicas.missed_at < DLOCKI_VOUCH_MS;
+}
+
 static void dlocki_kept_deliver(dlocki_node *node, const dlocki_unacked *kept,
                                 dlocki_deliver *deliver)
 {
     dlocki_verdict verdict = kept->verdict;
     verdict.is_copied = dlocki_write_is_copied(node, kept->flight.lock, kept->confirmed);
+    verdict.has_waited = dlocki_has_waited(node, &kept->flight);
     deliver(node, &kept->flight, &verdict);
 }
 

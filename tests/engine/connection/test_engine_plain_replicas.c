@@ -224,6 +224,45 @@ TEST(a_slow_replica_costs_one_second_and_no_connection)
     scene_end();
 }
 
+TEST(a_lease_without_renewal_begins_after_the_wait_for_a_slow_replica)
+{
+    enum { GRANT, HAND_OFF, LATER_EXTEND, SCENES };
+    for (int scene = 0; scene < SCENES; scene++) {
+        master_begin_counted(PLAIN, 1);
+        if (scene == HAND_OFF) {
+            ghost_hold(&the_world, "k", AGES);
+        }
+        replicas_set(1, scene == GRANT ? 0 : 1);
+        struct call *call = ask_for(0, &(dlock_options){.expiry_ms = LEASE, .wait_ms = AGES});
+        run(5 * SETTLE);
+
+        replicas_set(1, 0);
+        if (scene == HAND_OFF) {
+            ghost_release(&the_world);
+        }
+        if (scene == LATER_EXTEND) {
+            assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+        } else {
+            assert_succeeds(2 * SECOND, call);
+        }
+        assert_in_range(dlock_remaining_ms(&call->lock), LEASE - BLOCKS, LEASE);
+        scene_end();
+    }
+}
+
+TEST(no_further_extend_follows_that_wait_with_renewal_or_near_the_end_of_the_call)
+{
+    static const dlock_options options[] = {{.expiry_ms = LEASE, .auto_renew = true},
+                                            {.expiry_ms = LEASE, .wait_ms = SECOND + BLOCKS}};
+    for (size_t i = 0; i < COUNT(options); i++) {
+        master_begin_counted(PLAIN, 1);
+        replicas_set(1, 0);
+        assert_about(acquire_ms(&options[i]), SECOND);
+        assert_int_equal(seen_count(EXTEND), 0);
+        scene_end();
+    }
+}
+
 TEST(a_replica_that_has_left_or_is_silent_costs_a_scout_and_a_new_connection)
 {
     for (int is_listed = 0; is_listed < 2; is_listed++) {
