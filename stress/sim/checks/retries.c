@@ -14,6 +14,7 @@ enum {
     BACKOFF_US = 1000000,    /* the longest pause while connections fail                     */
     ROUNDED_US = 3000,       /* clocks and timers have whole milliseconds                    */
     REASK_US = 30000000,
+    FRONT_TICKETS = 2,       /* a waiter that leaves always looks at these                   */
     EARLY_CHECKS = 4         /* are allowed, because all waiters check when an inbox is new  */
 };
 
@@ -150,21 +151,24 @@ void judge_pace(struct world *world, struct hand *hand, const struct scene *scen
 }
 
 /* An ask that changes nothing must not wake another waiter. A hint names only the key, so it can
- * wake any waiter of the first ticket's factory, even if that ticket's own call has ended. */
+ * wake any waiter of the first ticket's factory, even if that ticket's own call has ended. If
+ * the front tickets are dead, a waiter that leaves warns the one ahead of it instead. */
 void pace_note_command(struct world *world, struct server *server, const struct order *order,
                        const struct scene *scene)
 {
     bool may_hint = order->command == COMMAND_GIVE_BACK || order->command == COMMAND_STEP_OUT ||
                     order->is_delayed_release;
+    const bool may_skip = may_hint && !order->is_delayed_release &&
+                          dead_tickets_ahead(world, server, order->key) >= FRONT_TICKETS;
     for (int i = 0; i < scene->after.count; i++) {
         may_hint = may_hint || holder_find(&scene->before, scene->after.all[i].owner) == NULL;
     }
 
     const char *first = may_hint ? first_live_ticket(world, server, order->key) : "";
-    for (int i = 0; i < world->client_count * HANDS && first[0] != 0; i++) {
+    for (int i = 0; i < world->client_count * HANDS && (may_skip || first[0] != 0); i++) {
         struct hand *hand = &world->clients[i / HANDS].hands[i % HANDS];
         if (hand->doing == ASKING && hand->key == order->key &&
-            owner_factory(lock_owner_on(hand, 0)) == owner_factory(first)) {
+            (may_skip || owner_factory(lock_owner_on(hand, 0)) == owner_factory(first))) {
             hand->rests_until = 0;
             hand->looked_until = 0;
         }

@@ -99,6 +99,13 @@ const char *first_live_ticket(struct world *world, struct server *server, int lo
     return view.first;
 }
 
+int dead_tickets_ahead(struct world *world, struct server *server, int lock)
+{
+    struct view view;
+    view_read(world, server, lock, &view);
+    return (int)view.dead;
+}
+
 /* A waiter further back may be after a writer, so only a free lock is sure to serve the line. */
 static void sleep_update(const struct hand *hand, const struct view *view, struct sleep *sleep)
 {

@@ -33,6 +33,7 @@ struct sleep {
 
 /* The first ticket whose inbox has a subscriber, which gets the hints. "": there is none. */
 const char *first_live_ticket(struct world *world, struct server *server, int lock);
+int dead_tickets_ahead(struct world *world, struct server *server, int lock);
 
 /* The server has replied to the hand's ask with this place in line. 0: it has none. */
 void sleep_begin(struct hand *hand, struct server *server, int place);

@@ -4,6 +4,7 @@
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
 #include "stress/sim/checks/put_backs.h"
+#include "stress/sim/checks/retries.h"
 #include "stress/sim/clients/hot.h"
 #include "stress/sim/faults/restarts.h"
 #include "stress/sim/selftest/trials.h"
@@ -249,6 +250,24 @@ static bool runs_info_in_an_undo(struct world *world, bool excuse)
     return world->broken;
 }
 
+/* The hand asks again after each of many step-outs of other waiters. */
+static bool asks_after_step_outs(struct world *world, bool excuse)
+{
+    struct hand *hand = hand_begin(world, ASKING);
+    const struct order order = {.command = COMMAND_STEP_OUT};
+    const struct scene scene = {.in_line = true};
+    const char *const dead[] = {"ZADD", "{lock0}:queue", "1", "first", "2", "second"};
+    server_obey(world, world->servers, excuse ? 6 : 4, dead);
+    world->strict_at = 0;
+
+    for (int i = 0; i < 10; i++) {
+        hand->rests_until = NEVER;
+        pace_note_command(world, world->servers, &order, &scene);
+        judge_pace(world, hand, &scene, 5);
+    }
+    return world->broken;
+}
+
 const struct trial grant_trials[] = {
     {ignores_a_smaller_fence, "the rival's fence that it replaces is older than the server"},
     {ignores_an_early_fence, "the rival's fence that it replaces is smaller than its own"},
@@ -264,5 +283,6 @@ const struct trial grant_trials[] = {
     {confirms_a_hand_off, "the refusal before the hand-off that it confirms found no inbox"},
     {wastes_grants, "the grants that it wastes come within a few round trips of a SCRIPT FLUSH"},
     {runs_info_in_an_undo, "the undo that runs INFO comes at the end of its grace period"},
+    {asks_after_step_outs, "the step-outs that wake it find two dead tickets at the front"},
     {NULL, NULL},
 };
