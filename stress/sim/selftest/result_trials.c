@@ -141,6 +141,15 @@ static bool reports_a_second_grant(struct world *world, bool excuse)
     return repeat_ends_with(world, hand, DLOCK_LOST);
 }
 
+static bool misdates_a_rival(struct world *world, bool excuse)
+{
+    const struct hand *hand = release_call(world);
+    world->slew.ppm = 80000;
+    world->servers[0].set_back_at = hand->began_at + (excuse ? 1 : -1);
+    release_run(world, true);
+    return repeat_ends_with(world, hand, DLOCK_LOST);
+}
+
 static bool meets_an_earlier_delay(struct world *world, bool excuse)
 {
     struct server *server = &world->servers[0];
@@ -336,6 +345,7 @@ const struct trial result_trials[] = {
     {releases_in_a_moving_slot, "a moving slot keeps it from reading that rival's fence"},
     {reports_a_loss, "no try of the release that gives LOST has found the lock"},
     {reports_a_second_grant, "the lock that it finds and reports as lost has a later fence"},
+    {misdates_a_rival, "the slewed clock that makes it report a loss was set back in its hold"},
     {meets_an_earlier_delay, "only the late delay of an earlier call has found the lock held"},
     {reports_a_loss_in_a_delay, "the lock of a delayed release was gone before the delay ended"},
     {reports_a_lost_share, "the stored share that it reports as lost was no longer valid"},
