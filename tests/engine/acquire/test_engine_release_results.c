@@ -123,6 +123,19 @@ TEST(a_second_call_succeeds_if_the_debt_of_the_first_has_released_the_lock)
     results_end();
 }
 
+/* Under ASan, a read of the spare record fails. */
+TEST(the_debt_of_a_failed_release_outlives_its_handle)
+{
+    dlock_lock *lock = &working_holder(ONCE)->lock;
+    world_answer(&the_world, RELEASE, SAYS_LATER);
+    assert_no(dlock_release(lock), lock, DLOCK_UNREACHABLE);
+    dlock_forget(lock);
+
+    run(PAUSE);
+    assert_null(world_find(&the_world, "k"));
+    results_end();
+}
+
 TEST(a_hand_off_is_no_earlier_rival_even_if_the_clock_jumps)
 {
     for (int reads = 0; reads < 2; reads++) {
