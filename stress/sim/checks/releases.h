@@ -15,6 +15,10 @@ void release_note_command(struct world *world, struct server *server, const stru
 /* The client closes or parks a socket. */
 void release_note_disconnect(struct world *world, const struct socket *socket);
 
+/* A repeat dates the next grant in two ways. A slewed clock can falsify one, and a clock that is
+ * set back during the hold the other. */
+bool has_two_wrong_dates(const struct world *world, const struct hand *hand);
+
 /* The call has ended with this code. */
 void judge_release(struct world *world, const struct hand *hand, int code);
 

@@ -4,6 +4,7 @@
 #include "stress/sim/checks/follower.h"
 #include "stress/sim/checks/holders.h"
 #include "stress/sim/checks/judge.h"
+#include "stress/sim/checks/releases.h"
 #include "stress/sim/checks/retries.h"
 #include "stress/sim/world/kernel.h"
 #include "stress/sim/world/quorum.h"
@@ -111,7 +112,7 @@ void judge_lease_after_call(struct world *world, const struct hand *hand, enum d
 {
     const dlock_error *why = dlock_why(hand->lock);
     if (was != ASKING && !answer && why->code == DLOCK_LOST && hand->valid_before > world->now &&
-        !hand->struck && !hand->ousted) {
+        !hand->struck && !hand->ousted && !(was == LEAVING && has_two_wrong_dates(world, hand))) {
         find(world, "client %d.%d was told that its lock was lost, while it was valid",
              hand->client->number, hand->number);
     }

@@ -145,7 +145,7 @@ static bool misdates_a_rival(struct world *world, bool excuse)
 {
     const struct hand *hand = release_call(world);
     world->slew.ppm = 80000;
-    world->servers[0].set_back_at = hand->began_at + (excuse ? 1 : -1);
+    world->servers[0].set_back_at = hand->held_at + (excuse ? 1 : -1);
     release_run(world, true);
     return repeat_ends_with(world, hand, DLOCK_LOST);
 }
