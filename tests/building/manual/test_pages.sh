@@ -133,7 +133,7 @@ states README.md "server's time for one caller" \
     "$(table docs/contributing/benchmarks.md condition | cell 'one caller' 5 | range) times"
 
 names() { cut -d '|' -f 1; }
-fastest_rivals() { measured library | grep -v '^dlock' | sort -t '|' -k 2rn; }
+fastest_rivals() { measured library | grep -v '^dlock' | sort -t '|' -k 2,2rn -k 3,3rn; }
 states README.md 'rate of dlock' "$(measured library | cell 'dlock|' 2) acquisitions"
 states README.md 'rate of the fastest rival' "$(fastest_rivals | head -n 1 | cell . 2)"
 
