@@ -83,9 +83,16 @@ for url in "unix://$work/second.sock" "$quorum"; do
         eval 'exits "$key" 0 && is "$(on second exists "$key")" 0'
 done
 
+# The holder renews once when its inbox opens, and would then notice the DEL itself. A fence is the
+# server's time of the grant, so the lease ends later than that of the grant after this renewal.
+has_renewed() {
+    is 1 "$(redis eval "local now = redis.call('TIME')
+        local began_ms = now[1] * 1000 + now[2] / 1000 + redis.call('PTTL', KEYS[1]) - 3000000
+        return began_ms > ARGV[1] / 1000 + 50" 1 "$key" "$(fence_of "$key")")"
+}
 key=overlapped
 client "$key" -v --lease 3000
-holds "$key" && redis del "$key" >/dev/null
+holds "$key" && until_true 30 has_renewed && redis del "$key" >/dev/null
 run 20 "$dlock" "$key" sleep 1
 redis client pause 60000 write >/dev/null
 ends_in_outage
