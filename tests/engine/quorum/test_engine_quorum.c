@@ -705,6 +705,22 @@ TEST(an_extend_keeps_the_validity_that_the_other_servers_cover)
     quorum_end();
 }
 
+/* The renewal is the holder's check after a lost connection. */
+TEST(a_renewal_covers_the_validity_on_a_server_that_has_missed_an_extend)
+{
+    const dlock_options renewed = {.expiry_ms = LEASE, .auto_renew = true};
+    struct call *call = quorum_holder("...", &renewed);
+    run(RECONNECT);
+    strike("..k");
+    assert_yes(dlock_extend(&call->lock, 3 * LEASE), &call->lock);
+
+    strike("k.+");
+    run(2 * RECONNECT);
+    assert_in_range(world_lease(on(2), "k"), dlock_remaining_ms(&call->lock), 3 * LEASE);
+    assert_yes(dlock_release(&call->lock), &call->lock);
+    quorum_end();
+}
+
 TEST(an_extend_fails_if_it_cannot_keep_the_validity)
 {
     struct call *call = long_holder_with_a_stray_release();
