@@ -60,8 +60,8 @@ SIM_KINDS := --quorum=3 --cluster --shared --sentinels --names
 SLOW_ENGINE := $(filter test_engine_%,$(LONG_TESTS)) \
     $(addprefix test_engine_,tls told random renew)
 
-# CI has passed on this commit. Name a later such commit when the linters take too long.
-LINTED := a93eefb0
+# CI's linters have passed on this commit. Name a later such commit when they take too long.
+LINTED := 73405dbe
 
 # For the release programs here, gcc -O2 already compiles the header without TLS, with fatal
 # warnings: as C (sim), and as C++ (bench/quick).
