@@ -280,12 +280,10 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_kept_fail(dlocki_node *node, const d
     deliver(node, &kept->flight, is_kept ? &kept->verdict : &doubt);
 }
 
-/* Has this write waited for a replica that a plain URL has since given up? */
-static inline bool dlocki_has_waited(const dlocki_node *node, const dlocki_flight *flight)
+/* Has the wait for a plain URL's replica used up a noticeable part of this write's lease? */
+static inline bool dlocki_has_waited(const dlock_factory *factory, const dlocki_flight *flight)
 {
-    return node->factory->now - flight->sent_at >= DLOCKI_SILENCE_MS &&
-           dlocki_is_plain(node->factory) &&
-           flight->sent_at - node->acks->replicas.missed_at < DLOCKI_VOUCH_MS;
+    return factory->now - flight->sent_at >= DLOCKI_SILENCE_MS && dlocki_is_plain(factory);
 }
 
 static void dlocki_kept_deliver(dlocki_node *node, const dlocki_unacked *kept,
@@ -293,7 +291,8 @@ static void dlocki_kept_deliver(dlocki_node *node, const dlocki_unacked *kept,
 {
     dlocki_verdict verdict = kept->verdict;
     verdict.is_copied = dlocki_write_is_copied(node, kept->flight.lock, kept->confirmed);
-    verdict.has_waited = dlocki_has_waited(node, &kept->flight);
+    verdict.has_waited = dlocki_has_waited(node->factory, &kept->flight) &&
+                         kept->flight.sent_at - node->acks->replicas.missed_at < DLOCKI_VOUCH_MS;
     deliver(node, &kept->flight, &verdict);
 }
 
@@ -320,6 +319,7 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_kept_give_up(dlocki_node *node,
     if (dlocki_does_without_replicas(lock)) {
         dlocki_verdict verdict = kept->verdict;
         verdict.cause = dlocki_fails_open(lock) ? DLOCKI_CAUSE_CUT_OFF : verdict.cause;
+        verdict.has_waited = dlocki_has_waited(node->factory, &kept->flight);
         deliver(node, &kept->flight, &verdict);
     } else {
         dlocki_kept_fail(node, kept, DLOCKI_CAUSE_CUT_OFF, deliver);
@@ -431,6 +431,7 @@ static void dlocki_recount_after_miss(dlocki_node *node)
     dlocki_replicas *replicas = &node->acks->replicas;
     if (dlocki_is_plain(node->factory) && replicas->missed_at == node->factory->now) {
         replicas->count_at = replicas->missed_at;
+        node->acks->held_up_at = replicas->missed_at;
     }
 }
 
@@ -552,13 +553,40 @@ static int64_t dlocki_acks_block_until(const dlock_factory *factory)
     return until;
 }
 
+/* Is this a probe of a batch whose wait_ms a replica has used up? A miss lasts for a second. */
+static bool dlocki_probe_was_held_up(const dlocki_record *lock)
+{
+    const dlock_factory *factory = lock->_factory;
+    if (!lock->_is_probe || !dlocki_is_plain(factory) || factory->now < lock->_batch->ends_at) {
+        return false;
+    }
+    return lock->_began_at - lock->_home->acks->held_up_at < DLOCKI_VOUCH_MS ||
+           dlocki_acks_have_blocked(lock->_home, factory->now);
+}
+
+/* The new deadline of an ask that the replicas have held up; 0 if they have not. A probe gets the
+ * time of a single attempt, because more probes may be ahead of it. */
+static int64_t dlocki_turn_plan(const dlocki_record *lock)
+{
+    const dlock_factory *factory = lock->_factory;
+    if (dlocki_probe_was_held_up(lock)) {
+        return dlocki_plus(factory->now, factory->connect_timeout_ms + factory->reply_timeout_ms);
+    }
+
+    if (lock->_phase != DLOCKI_PHASE_ASK || !dlocki_lacks_first_reply(lock) ||
+        !dlocki_acks_have_blocked(lock->_home, lock->_began_at)) {
+        return 0;
+    }
+    lock->_home->acks->held_up_at = factory->now;
+    return dlocki_plus(dlocki_acks_block_until(factory), DLOCKI_SILENCE_MS);
+}
+
 /* The time of a call is up. If the call does without replicas, they must not make it fail: a reply
- * that is held back counts, and an ask that another call's WAIT has held up gets its turn. False:
- * the call times out. */
+ * that is held back counts, and an ask that they have held up gets its turn. False: the call times
+ * out. */
 static DLOCKI_ATTRIBUTE((cold)) bool dlocki_acks_spare_call(dlocki_record *lock,
                                                             dlocki_deliver *deliver)
 {
-    dlock_factory *factory = lock->_factory;
     if (!dlocki_does_without_replicas(lock)) {
         return false;
     }
@@ -570,14 +598,13 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_acks_spare_call(dlocki_record *lock,
         return true;
     }
 
-    const bool lacks_turn = lock->_phase == DLOCKI_PHASE_ASK && dlocki_lacks_first_reply(lock) &&
-                            dlocki_acks_have_blocked(lock->_home, lock->_began_at);
-    if (!lacks_turn || lock->_got_turn) {
+    const int64_t deadline = lock->_got_turn ? 0 : dlocki_turn_plan(lock);
+    if (deadline == 0) {
         return false;
     }
     lock->_got_turn = true;
-    lock->_deadline = dlocki_plus(dlocki_acks_block_until(factory), DLOCKI_SILENCE_MS);
-    dlocki_timer_move(&factory->handles, lock, lock->_deadline);
+    lock->_deadline = deadline;
+    dlocki_timer_move(&lock->_factory->handles, lock, deadline);
     return true;
 }
 

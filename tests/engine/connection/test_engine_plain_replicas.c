@@ -250,15 +250,180 @@ TEST(a_lease_without_renewal_begins_after_the_wait_for_a_slow_replica)
     }
 }
 
-TEST(no_further_extend_follows_that_wait_with_renewal_or_near_the_end_of_the_call)
+TEST(no_further_extend_follows_that_wait_with_renewal_or_at_the_end_of_the_call)
 {
     static const dlock_options options[] = {{.expiry_ms = LEASE, .auto_renew = true},
-                                            {.expiry_ms = LEASE, .wait_ms = SECOND + BLOCKS}};
+                                            {.expiry_ms = LEASE, .wait_ms = SECOND - BLOCKS}};
     for (size_t i = 0; i < COUNT(options); i++) {
         master_begin_counted(PLAIN, 1);
         replicas_set(1, 0);
-        assert_about(acquire_ms(&options[i]), SECOND);
+        assert_about(acquire_ms(&options[i]), i == 0 ? SECOND : SECOND - BLOCKS);
         assert_int_equal(seen_count(EXTEND), 0);
+        scene_end();
+    }
+}
+
+TEST(that_extend_also_follows_a_wait_that_short_timeouts_have_ended)
+{
+    master_begin_counted(PLAIN "?connect_timeout_ms=400&command_timeout_ms=400", 1);
+    replicas_set(1, 0);
+    struct call *call = ask_for(0, &(dlock_options){.expiry_ms = LEASE, .wait_ms = AGES});
+    assert_succeeds(2 * SECOND, call);
+    assert_in_range(dlock_remaining_ms(&call->lock), VALID - BLOCKS, VALID);
+    scene_end();
+}
+
+static const enum fault_kind no_replies[] = {FAULT_DEAF, FAULT_MUTE, FAULT_CLOSE_BEFORE};
+
+TEST(an_acquire_succeeds_with_the_shorter_lease_if_that_extend_gets_no_reply)
+{
+    static const dlock_options options[] = {
+        {.expiry_ms = LEASE},
+        {.expiry_ms = LEASE, .wait_ms = AGES},
+        {.expiry_ms = LEASE, .wait_ms = SECOND + BLOCKS, .fail_open = true}};
+    for (size_t i = 0; i < COUNT(options) * COUNT(no_replies); i++) {
+        master_begin_counted(PLAIN, 1);
+        replicas_set(1, 0);
+        world_fault(&the_world, no_replies[i / COUNT(options)], EXTEND)->times = 0;
+        const int64_t began_at = the_world.now;
+        struct call *call = ask_for(0, &options[i % COUNT(options)]);
+
+        assert_succeeds(SECOND + BOUND, call);
+        assert_false(dlock_is_degraded(&call->lock));
+        assert_about(the_world.now + dlock_remaining_ms(&call->lock), began_at + VALID);
+        assert_int_equal(seen_count(ASK), 1);
+
+        the_world.fault_count = 0;
+        run(BOUND);
+        assert_int_equal(seen_count(RELEASE), 0);
+        assert_yes(dlock_release(&call->lock), &call->lock);
+        scene_end();
+    }
+}
+
+TEST(an_extend_succeeds_if_its_repeat_gets_no_reply_but_the_next_extend_does_not)
+{
+    for (size_t i = 0; i < COUNT(no_replies); i++) {
+        master_begin_counted(PLAIN, 1);
+        struct call *call = holder_in(0, ONCE);
+        run(3 * SECOND);
+        replicas_set(1, 0);
+        struct fault *fault = world_fault(&the_world, no_replies[i], EXTEND);
+        fault->skip = 1;
+        fault->times = 0;
+
+        const int64_t began_at = the_world.now;
+        assert_yes(dlock_extend(&call->lock, 0), &call->lock);
+        assert_about(the_world.now + dlock_remaining_ms(&call->lock), began_at + VALID);
+        assert_no(dlock_extend(&call->lock, 0), &call->lock, DLOCK_UNREACHABLE);
+
+        the_world.fault_count = 0;
+        run(BOUND);
+        scene_end();
+    }
+}
+
+TEST(a_grant_does_not_count_if_its_lease_ends_or_is_denied_during_that_extend)
+{
+    for (int is_denied = 0; is_denied < 2; is_denied++) {
+        master_begin_counted(PLAIN "?command_timeout_ms=3000", 1);
+        replicas_set(1, 0);
+        struct call *call = ask_for(0, &(dlock_options){.expiry_ms = 3 * SECOND});
+        run(SECOND - BLOCKS);
+        if (is_denied) {
+            world_delete(&the_world, "k");
+            world_fault(&the_world, FAULT_DEAF, ASK)->times = 0;
+        } else {
+            world_fault(&the_world, FAULT_DEAF, EXTEND)->times = 0;
+        }
+        assert_fails(2 * BOUND, call, DLOCK_UNREACHABLE);
+
+        the_world.fault_count = 0;
+        run(BOUND);
+        scene_end();
+    }
+}
+
+TEST(a_denied_grant_does_not_count_for_the_next_one)
+{
+    master_begin_counted(PLAIN, 1);
+    replicas_set(1, 0);
+    const dlock_options labelled = {.expiry_ms = LEASE, .wait_ms = AGES, .label = "job"};
+    struct call *call = ask_for(0, &labelled);
+    run(SECOND - BLOCKS);
+    ghost_hold(&the_world, "k", AGES);
+    assert_false(within(SECOND, call));
+
+    world_fault(&the_world, FAULT_DEAF, EXTEND);
+    ghost_release(&the_world);
+    assert_succeeds(BOUND, call);
+    assert_in_range(dlock_remaining_ms(&call->lock), VALID - BLOCKS, VALID);
+    scene_end();
+}
+
+TEST(the_repeat_of_a_short_extend_does_not_lengthen_the_lease)
+{
+    master_begin_counted(PLAIN, 1);
+    struct call *call = holder_in(0, ONCE);
+    const int64_t ends_at = the_world.now + dlock_remaining_ms(&call->lock);
+    replicas_set(1, 0);
+    assert_yes(dlock_extend(&call->lock, SECOND), &call->lock);
+    assert_about(the_world.now + dlock_remaining_ms(&call->lock), ends_at);
+    scene_end();
+}
+
+enum { KEYS = 300 };
+static dlock_lock key_locks[KEYS];
+
+/* Acquires that many keys, from "k000" on. */
+static bool keys_acquire(size_t count, int wait_ms)
+{
+    static char names[KEYS][8];
+    const char *keys[KEYS];
+    for (size_t i = 0; i < count; i++) {
+        (void)snprintf(names[i], sizeof names[i], "k%03zu", i);
+        keys[i] = names[i];
+    }
+    const dlock_options options = {.expiry_ms = LEASE, .wait_ms = wait_ms};
+    return dlock_acquire_all(the_crowd.factories[0], key_locks, keys, count, &options);
+}
+
+TEST(several_free_keys_are_acquired_although_a_replica_has_used_up_the_time)
+{
+    enum { IS_SLOW, HAS_LEFT, BLOCKS_ANOTHER_CALL, SCENES };
+    for (int scene = 0; scene < SCENES; scene++) {
+        for (int wait_ms = 100; wait_ms < 2 * SECOND; wait_ms += 100) {
+            master_begin_counted(PLAIN, 1);
+            run(3 * SECOND);
+            the_world.latency_ms = SETTLE;
+            replicas_set(scene != HAS_LEFT, scene == BLOCKS_ANOTHER_CALL);
+            reply_late(WAIT, wait_ms < BLOCKS || scene != BLOCKS_ANOTHER_CALL ? BLOCKS : 0);
+            if (scene == BLOCKS_ANOTHER_CALL) {
+                crowd_acquire(&the_crowd, 0, "other", ONCE);
+            }
+
+            const size_t count = scene == BLOCKS_ANOTHER_CALL ? 2 : KEYS;
+            assert_yes(keys_acquire(count, wait_ms), key_locks);
+            assert_true(dlock_release_all(key_locks, count));
+            run(SECOND);
+            scene_end();
+        }
+    }
+}
+
+TEST(the_time_of_several_keys_still_ends_for_a_busy_key_and_beside_a_healthy_replica)
+{
+    for (int is_busy = 0; is_busy < 2; is_busy++) {
+        master_begin_counted(PLAIN, 1);
+        the_world.latency_ms = SETTLE;
+        replicas_set(1, !is_busy);
+        ghost_hold(&the_world, is_busy ? "k001" : "k", AGES);
+
+        const int64_t began_at = the_world.now;
+        assert_no(keys_acquire(KEYS, 5 * SETTLE), key_locks, DLOCK_TIMEOUT);
+        assert_in_range(the_world.now - began_at, 0, (is_busy ? SECOND : 0) + 2 * BLOCKS);
+        world_delete(&the_world, "k001");
+        run(SECOND);
         scene_end();
     }
 }
