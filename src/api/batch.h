@@ -218,7 +218,7 @@ DLOCK_DEF bool dlock_release_all(dlock_lock *locks, size_t count)
 
     bool all = true;
     while (count > 0) {   /* neighbours of one factory form a batch */
-        dlocki_batch batch = {locks, 0, NULL, 0, DLOCKI_NEVER, false, false, NULL, {0}};
+        dlocki_batch batch = {locks, 0, NULL, 0, DLOCKI_NEVER, 0, false, false, false, NULL, {0}};
         const dlock_factory *factory = NULL;
         dlocki_use use;
 

@@ -78,7 +78,6 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_plain_reconnect(dlocki_node *node)
                           "has lost a replica, which may have replaced it");
         dlocki_link_replace(&node->link, &why);
         node->acks->replied_at = now;   /* a call that ends meanwhile gets its turn */
-        node->acks->held_up_at = now;
     }
 }
 

@@ -327,7 +327,8 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_kept_give_up(dlocki_node *node,
 }
 
 /* When is that wait over? Before the end of an attempt, which would not name the cause. An acquire
- * with fail_open succeeds either way, so it waits only for one WAIT and one question. */
+ * with fail_open succeeds either way, so it waits only for one WAIT and one question. With a plain
+ * URL, a job's record waits even if its lease is short, but must not outwait that lease. */
 static int64_t dlocki_kept_ends_at(const dlock_factory *factory, const dlocki_unacked *kept)
 {
     if (factory->electors == NULL) {
@@ -336,10 +337,13 @@ static int64_t dlocki_kept_ends_at(const dlock_factory *factory, const dlocki_un
 
     const dlocki_record *lock = kept->flight.lock;
     const int64_t patience_ms = factory->connect_timeout_ms / 2 + factory->reply_timeout_ms;
-    const int64_t brief_ms =
-        lock != NULL && dlocki_fails_open(lock)
-            ? 2 * lock->_home->link.timely_ms + DLOCKI_ASK_AGAIN_MS + factory->replicas_timeout_ms
-            : patience_ms;
+    int64_t brief_ms = patience_ms;
+    if (lock != NULL && dlocki_fails_open(lock)) {
+        brief_ms =
+            2 * lock->_home->link.timely_ms + DLOCKI_ASK_AGAIN_MS + factory->replicas_timeout_ms;
+    } else if (lock != NULL && dlocki_writes_record(lock) && dlocki_is_plain(factory)) {
+        brief_ms = (kept->flight.expiry_ms - lock->_options.margin_ms) / 2;
+    }
     return dlocki_plus(kept->flight.sent_at, dlocki_least(patience_ms, brief_ms));
 }
 
@@ -431,7 +435,6 @@ static void dlocki_recount_after_miss(dlocki_node *node)
     dlocki_replicas *replicas = &node->acks->replicas;
     if (dlocki_is_plain(node->factory) && replicas->missed_at == node->factory->now) {
         replicas->count_at = replicas->missed_at;
-        node->acks->held_up_at = replicas->missed_at;
     }
 }
 
@@ -553,40 +556,13 @@ static int64_t dlocki_acks_block_until(const dlock_factory *factory)
     return until;
 }
 
-/* Is this a probe of a batch whose wait_ms a replica has used up? A miss lasts for a second. */
-static bool dlocki_probe_was_held_up(const dlocki_record *lock)
-{
-    const dlock_factory *factory = lock->_factory;
-    if (!lock->_is_probe || !dlocki_is_plain(factory) || factory->now < lock->_batch->ends_at) {
-        return false;
-    }
-    return lock->_began_at - lock->_home->acks->held_up_at < DLOCKI_VOUCH_MS ||
-           dlocki_acks_have_blocked(lock->_home, factory->now);
-}
-
-/* The new deadline of an ask that the replicas have held up; 0 if they have not. A probe gets the
- * time of a single attempt, because more probes may be ahead of it. */
-static int64_t dlocki_turn_plan(const dlocki_record *lock)
-{
-    const dlock_factory *factory = lock->_factory;
-    if (dlocki_probe_was_held_up(lock)) {
-        return dlocki_plus(factory->now, factory->connect_timeout_ms + factory->reply_timeout_ms);
-    }
-
-    if (lock->_phase != DLOCKI_PHASE_ASK || !dlocki_lacks_first_reply(lock) ||
-        !dlocki_acks_have_blocked(lock->_home, lock->_began_at)) {
-        return 0;
-    }
-    lock->_home->acks->held_up_at = factory->now;
-    return dlocki_plus(dlocki_acks_block_until(factory), DLOCKI_SILENCE_MS);
-}
-
 /* The time of a call is up. If the call does without replicas, they must not make it fail: a reply
- * that is held back counts, and an ask that they have held up gets its turn. False: the call times
- * out. */
+ * that is held back counts, and an ask that another call's WAIT has held up gets its turn. False:
+ * the call times out. */
 static DLOCKI_ATTRIBUTE((cold)) bool dlocki_acks_spare_call(dlocki_record *lock,
                                                             dlocki_deliver *deliver)
 {
+    dlock_factory *factory = lock->_factory;
     if (!dlocki_does_without_replicas(lock)) {
         return false;
     }
@@ -598,13 +574,15 @@ static DLOCKI_ATTRIBUTE((cold)) bool dlocki_acks_spare_call(dlocki_record *lock,
         return true;
     }
 
-    const int64_t deadline = lock->_got_turn ? 0 : dlocki_turn_plan(lock);
-    if (deadline == 0) {
+    const bool lacks_turn = lock->_phase == DLOCKI_PHASE_ASK &&
+                            (dlocki_lacks_first_reply(lock) || lock->_is_probe) &&
+                            dlocki_acks_have_blocked(lock->_home, lock->_began_at);
+    if (!lacks_turn || lock->_got_turn) {
         return false;
     }
     lock->_got_turn = true;
-    lock->_deadline = deadline;
-    dlocki_timer_move(&lock->_factory->handles, lock, deadline);
+    lock->_deadline = dlocki_plus(dlocki_acks_block_until(factory), DLOCKI_SILENCE_MS);
+    dlocki_timer_move(&factory->handles, lock, lock->_deadline);
     return true;
 }
 

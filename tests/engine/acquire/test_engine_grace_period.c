@@ -179,6 +179,26 @@ TEST(all_keys_of_a_call_outlast_their_seconds)
     servers_end();
 }
 
+TEST(many_free_keys_do_not_fail_through_that_second)
+{
+    enum { KEYS = 1000 };
+    static char names[KEYS][8];
+    static const char *keys[KEYS];
+    static dlock_lock locks[KEYS];
+    for (int i = 0; i < KEYS; i++) {
+        (void)snprintf(names[i], sizeof names[i], "k%03d", i);
+        keys[i] = names[i];
+    }
+
+    single_build();
+    strike("y");
+    the_world.latency_ms = SETTLE;
+    assert_yes(dlock_acquire_all(the_crowd.factories[0], locks, keys, KEYS, WITH(.wait_ms = 1200)),
+               locks);
+    assert_true(dlock_release_all(locks, KEYS));
+    servers_end();
+}
+
 TEST(only_the_first_process_waits_from_redis_7_on)
 {
     for (int is_7 = 0; is_7 < 2; is_7++) {

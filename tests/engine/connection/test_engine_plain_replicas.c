@@ -273,18 +273,29 @@ TEST(that_extend_also_follows_a_wait_that_short_timeouts_have_ended)
     scene_end();
 }
 
-static const enum fault_kind no_replies[] = {FAULT_DEAF, FAULT_MUTE, FAULT_CLOSE_BEFORE};
+static const enum fault_kind failures[] = {FAULT_DEAF, FAULT_MUTE, FAULT_CLOSE_BEFORE,
+                                           FAULT_ANSWER};
 
-TEST(an_acquire_succeeds_with_the_shorter_lease_if_that_extend_gets_no_reply)
+/* All later extends fail in that way. */
+static struct fault *extends_fail(enum fault_kind kind)
+{
+    struct fault *fault = kind == FAULT_ANSWER
+                              ? world_answer(&the_world, EXTEND, "-BUSY Redis is busy\r\n")
+                              : world_fault(&the_world, kind, EXTEND);
+    fault->times = 0;
+    return fault;
+}
+
+TEST(an_acquire_succeeds_with_the_shorter_lease_if_that_extend_fails)
 {
     static const dlock_options options[] = {
         {.expiry_ms = LEASE},
         {.expiry_ms = LEASE, .wait_ms = AGES},
         {.expiry_ms = LEASE, .wait_ms = SECOND + BLOCKS, .fail_open = true}};
-    for (size_t i = 0; i < COUNT(options) * COUNT(no_replies); i++) {
+    for (size_t i = 0; i < COUNT(options) * COUNT(failures); i++) {
         master_begin_counted(PLAIN, 1);
         replicas_set(1, 0);
-        world_fault(&the_world, no_replies[i / COUNT(options)], EXTEND)->times = 0;
+        extends_fail(failures[i / COUNT(options)]);
         const int64_t began_at = the_world.now;
         struct call *call = ask_for(0, &options[i % COUNT(options)]);
 
@@ -301,16 +312,14 @@ TEST(an_acquire_succeeds_with_the_shorter_lease_if_that_extend_gets_no_reply)
     }
 }
 
-TEST(an_extend_succeeds_if_its_repeat_gets_no_reply_but_the_next_extend_does_not)
+TEST(an_extend_succeeds_if_its_repeat_fails_but_the_next_extend_does_not)
 {
-    for (size_t i = 0; i < COUNT(no_replies); i++) {
+    for (size_t i = 0; i < COUNT(failures); i++) {
         master_begin_counted(PLAIN, 1);
         struct call *call = holder_in(0, ONCE);
         run(3 * SECOND);
         replicas_set(1, 0);
-        struct fault *fault = world_fault(&the_world, no_replies[i], EXTEND);
-        fault->skip = 1;
-        fault->times = 0;
+        extends_fail(failures[i])->skip = 1;
 
         const int64_t began_at = the_world.now;
         assert_yes(dlock_extend(&call->lock, 0), &call->lock);
@@ -325,16 +334,19 @@ TEST(an_extend_succeeds_if_its_repeat_gets_no_reply_but_the_next_extend_does_not
 
 TEST(a_grant_does_not_count_if_its_lease_ends_or_is_denied_during_that_extend)
 {
-    for (int is_denied = 0; is_denied < 2; is_denied++) {
+    enum { LEASE_ENDS, KEY_IS_GONE, MASTER_IS_REPLACED, SCENES };
+    for (int scene = 0; scene < SCENES; scene++) {
         master_begin_counted(PLAIN "?command_timeout_ms=3000", 1);
         replicas_set(1, 0);
         struct call *call = ask_for(0, &(dlock_options){.expiry_ms = 3 * SECOND});
         run(SECOND - BLOCKS);
-        if (is_denied) {
+        world_fault(&the_world, FAULT_DEAF, ASK)->times = 0;
+        if (scene == LEASE_ENDS) {
+            extends_fail(FAULT_DEAF);
+        } else if (scene == KEY_IS_GONE) {
             world_delete(&the_world, "k");
-            world_fault(&the_world, FAULT_DEAF, ASK)->times = 0;
         } else {
-            world_fault(&the_world, FAULT_DEAF, EXTEND)->times = 0;
+            world_answer(&the_world, EXTEND, "-READONLY You can't write against a replica.\r\n");
         }
         assert_fails(2 * BOUND, call, DLOCK_UNREACHABLE);
 
@@ -390,40 +402,40 @@ static bool keys_acquire(size_t count, int wait_ms)
 
 TEST(several_free_keys_are_acquired_although_a_replica_has_used_up_the_time)
 {
-    enum { IS_SLOW, HAS_LEFT, BLOCKS_ANOTHER_CALL, SCENES };
+    enum { IS_SLOW, HAS_LEFT, IS_DISTANT, SCENES };
     for (int scene = 0; scene < SCENES; scene++) {
         for (int wait_ms = 100; wait_ms < 2 * SECOND; wait_ms += 100) {
             master_begin_counted(PLAIN, 1);
             run(3 * SECOND);
             the_world.latency_ms = SETTLE;
-            replicas_set(scene != HAS_LEFT, scene == BLOCKS_ANOTHER_CALL);
-            reply_late(WAIT, wait_ms < BLOCKS || scene != BLOCKS_ANOTHER_CALL ? BLOCKS : 0);
-            if (scene == BLOCKS_ANOTHER_CALL) {
-                crowd_acquire(&the_crowd, 0, "other", ONCE);
-            }
+            replicas_set(scene != HAS_LEFT, scene == IS_DISTANT);
+            struct fault *late = world_fault(&the_world, FAULT_DELAY, WAIT);
+            late->delay_ms = scene == IS_DISTANT ? 100 : BLOCKS;
+            late->times = scene == IS_DISTANT ? 0 : 1;
 
-            const size_t count = scene == BLOCKS_ANOTHER_CALL ? 2 : KEYS;
-            assert_yes(keys_acquire(count, wait_ms), key_locks);
-            assert_true(dlock_release_all(key_locks, count));
+            assert_yes(keys_acquire(KEYS, wait_ms), key_locks);
+            assert_true(dlock_release_all(key_locks, KEYS));
             run(SECOND);
             scene_end();
         }
     }
 }
 
-TEST(the_time_of_several_keys_still_ends_for_a_busy_key_and_beside_a_healthy_replica)
+TEST(the_time_of_several_keys_still_ends_for_a_busy_key_or_a_silent_server)
 {
     for (int is_busy = 0; is_busy < 2; is_busy++) {
         master_begin_counted(PLAIN, 1);
-        the_world.latency_ms = SETTLE;
-        replicas_set(1, !is_busy);
-        ghost_hold(&the_world, is_busy ? "k001" : "k", AGES);
+        if (is_busy) {
+            ghost_hold(&the_world, "k001", AGES);
+        } else {
+            world_fault(&the_world, FAULT_DEAF, ASK)->skip = 1;
+        }
 
         const int64_t began_at = the_world.now;
-        assert_no(keys_acquire(KEYS, 5 * SETTLE), key_locks, DLOCK_TIMEOUT);
-        assert_in_range(the_world.now - began_at, 0, (is_busy ? SECOND : 0) + 2 * BLOCKS);
+        assert_no(keys_acquire(3, SETTLE), key_locks, DLOCK_TIMEOUT);
+        assert_in_range(the_world.now - began_at, 0, is_busy ? 2 * SETTLE : 3 * BLOCKS);
         world_delete(&the_world, "k001");
-        run(SECOND);
+        run(2 * BOUND);
         scene_end();
     }
 }
@@ -613,6 +625,20 @@ TEST(the_record_of_a_job_waits_for_the_replica_however_short_the_lease)
     world_flush(&the_world);
     dlock_forget(&call->lock);
     scene_end();
+}
+
+TEST(the_record_of_a_job_does_not_outwait_its_lease)
+{
+    for (int lease_ms = 700; lease_ms < 3 * SECOND; lease_ms += 100) {
+        master_begin_counted(PLAIN, 1);
+        struct call *call = holder_in(0, &(dlock_options){.expiry_ms = lease_ms});
+        replicas_set(1, 0);
+        reply_late(WAIT, BLOCKS);
+        assert_yes(dlock_once_finish(&call->lock, "id", LEASE), &call->lock);
+        assert_yes(dlock_release(&call->lock), &call->lock);
+        world_flush(&the_world);
+        scene_end();
+    }
 }
 
 TEST(a_hand_off_needs_an_extend_only_if_there_is_a_replica)

@@ -120,6 +120,16 @@ def running_server(is_marked=True):
             server.process.wait()
 
 
+def add_replica(master, replica):
+    with socket.create_server(("127.0.0.1", 0)) as probe:
+        port = str(probe.getsockname()[1])
+
+    assert master("config", "set", "port", port) == "OK"
+    assert master("config", "set", "repl-diskless-sync-delay", "0") == "OK"
+    assert replica("replicaof", "127.0.0.1", port) == "OK"
+    until(lambda: "state=online" in master("info", "replication"))
+
+
 @contextlib.contextmanager
 def running_program(command, folder):
     """Ends its workers too."""

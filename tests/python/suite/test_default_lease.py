@@ -1,18 +1,6 @@
 """A lock that names no lease gets a longer one where the server has a replica."""
-import socket
-
 import dlock
-from support import running_server, until
-
-
-def add_replica(master, replica):
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        port = str(probe.getsockname()[1])
-
-    assert master("config", "set", "port", port) == "OK"
-    assert master("config", "set", "repl-diskless-sync-delay", "0") == "OK"
-    assert replica("replicaof", "127.0.0.1", port) == "OK"
-    until(lambda: "state=online" in master("info", "replication"))
+from support import add_replica, running_server, until
 
 
 def test_the_default_lease_is_30_s_without_a_replica(server, locks):
