@@ -261,6 +261,16 @@ static void listing_on_event(const dlock_event *event, void *user)
     listing_twist((struct listing_case *)user, 'o');
 }
 
+/* This callback has no argument for the case. */
+static struct listing_case *listing_under_way;
+
+static bool listing_shows_names(const dlock_listing *listing)
+{
+    (void)listing;
+    listing_twist(listing_under_way, 'n');
+    return true;
+}
+
 /* It needs a majority that can be searched. If a server of those describes no lock, the result
  * depends on which one is asked. */
 static inline void listing_result_check(struct listing_case *run, const dlock_error *error)
@@ -283,7 +293,8 @@ static inline void listing_result_check(struct listing_case *run, const dlock_er
 
 static inline void listing_list(struct listing_case *run)
 {
-    const dlocki_audience audience = {listing_each, listing_progress, run, NULL, 0};
+    const dlocki_audience audience = {listing_each, listing_progress, run, listing_shows_names, 0};
+    listing_under_way = run;
     dlock_error error;
     const bool answer = dlocki_list_locks(run->factory, "*", true, &audience, &error);
     FUZZ_CHECK(answer == (error.code == DLOCK_OK));
@@ -355,6 +366,7 @@ static inline void listing_case(void)
     if (dice_one_in(3)) {
         run.twist = (enum listing_twist)(1 + dice(LISTING_FORKS));
         run.twist_in = (int)DICE_NUMBER('e', 'o', 'o', 'p');
+        run.twist_in = run.twist == LISTING_FORKS && dice_one_in(3) ? 'n' : run.twist_in;
     }
     listing_list(&run);
     if (run.twist == LISTING_STOPS && run.has_twisted) {

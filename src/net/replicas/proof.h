@@ -10,7 +10,6 @@
 #pragma once
 #include "base/config.h"
 #include "base/numbers.h"
-#include "base/scan.h"
 #include "protocol/commands.h"
 #include "protocol/messages.h"
 #include "machine/rules.h"
@@ -158,18 +157,6 @@ static inline bool dlocki_awaits_proof(const dlocki_record *lock)
 static void dlocki_proof_give_up(dlocki_record *lock)
 {
     dlocki_feed_kind(lock->_factory, lock, DLOCKI_EVENT_BOUNCED, NULL);
-}
-
-/* The number of replicas that have reached this offset, as WAIT would reply. */
-static int64_t dlocki_report_count(const dlocki_message *report, int64_t offset)
-{
-    int64_t count = 0;
-    for (dlocki_part rest = report->replicas; dlocki_length(rest) > 0;) {
-        int64_t reached = 0;
-        count += dlocki_number(dlocki_part_next(&rest, ' '), DLOCKI_NUMBER_MAX, &reached) &&
-                 reached >= offset;
-    }
-    return count;
 }
 
 static void dlocki_proof_accept(dlocki_record *lock, int64_t begins)
