@@ -421,6 +421,23 @@ TEST(several_free_keys_are_acquired_although_a_replica_has_used_up_the_time)
     }
 }
 
+TEST(several_free_keys_outlast_the_new_connection_to_a_distant_master)
+{
+    for (int wait_ms = 500; wait_ms < 2 * SECOND; wait_ms += 100) {
+        master_begin_counted(PLAIN, 1);
+        the_world.latency_ms = 100;
+        works_again(the_crowd.factories[0], "warm");
+        run(3 * SECOND);
+        replicas_set(0, 0);
+        reply_late(WAIT, BLOCKS);
+
+        assert_yes(keys_acquire(KEYS, wait_ms), key_locks);
+        assert_true(dlock_release_all(key_locks, KEYS));
+        run(SECOND);
+        scene_end();
+    }
+}
+
 TEST(the_time_of_several_keys_still_ends_for_a_busy_key_or_a_silent_server)
 {
     for (int is_busy = 0; is_busy < 2; is_busy++) {
