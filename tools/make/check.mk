@@ -61,7 +61,7 @@ SLOW_ENGINE := $(filter test_engine_%,$(LONG_TESTS)) \
     $(addprefix test_engine_,tls told random renew)
 
 # CI's linters have passed on this commit. Name a later such commit when they take too long.
-LINTED := 73405dbe
+LINTED := f01c5adf
 
 # For the release programs here, gcc -O2 already compiles the header without TLS, with fatal
 # warnings: as C (sim), and as C++ (bench/quick).
