@@ -327,8 +327,7 @@ static DLOCKI_ATTRIBUTE((cold)) void dlocki_kept_give_up(dlocki_node *node,
 }
 
 /* When is that wait over? Before the end of an attempt, which would not name the cause. An acquire
- * with fail_open succeeds either way, so it waits only for one WAIT and one question. With a plain
- * URL, a job's record waits even if its lease is short, but must not outwait that lease. */
+ * with fail_open succeeds either way, so it waits only for one WAIT and one question. */
 static int64_t dlocki_kept_ends_at(const dlock_factory *factory, const dlocki_unacked *kept)
 {
     if (factory->electors == NULL) {
@@ -337,13 +336,10 @@ static int64_t dlocki_kept_ends_at(const dlock_factory *factory, const dlocki_un
 
     const dlocki_record *lock = kept->flight.lock;
     const int64_t patience_ms = factory->connect_timeout_ms / 2 + factory->reply_timeout_ms;
-    int64_t brief_ms = patience_ms;
-    if (lock != NULL && dlocki_fails_open(lock)) {
-        brief_ms =
-            2 * lock->_home->link.timely_ms + DLOCKI_ASK_AGAIN_MS + factory->replicas_timeout_ms;
-    } else if (lock != NULL && dlocki_writes_record(lock) && dlocki_is_plain(factory)) {
-        brief_ms = (kept->flight.expiry_ms - lock->_options.margin_ms) / 2;
-    }
+    const int64_t brief_ms =
+        lock != NULL && dlocki_fails_open(lock)
+            ? 2 * lock->_home->link.timely_ms + DLOCKI_ASK_AGAIN_MS + factory->replicas_timeout_ms
+            : patience_ms;
     return dlocki_plus(kept->flight.sent_at, dlocki_least(patience_ms, brief_ms));
 }
 

@@ -644,18 +644,19 @@ TEST(the_record_of_a_job_waits_for_the_replica_however_short_the_lease)
     scene_end();
 }
 
-TEST(the_record_of_a_job_does_not_outwait_its_lease)
+/* The replica may have replaced the master, and the next holder would then repeat the job. */
+TEST(the_record_of_a_job_waits_its_whole_second_even_if_that_ends_the_lease)
 {
-    for (int lease_ms = 700; lease_ms < 3 * SECOND; lease_ms += 100) {
-        master_begin_counted(PLAIN, 1);
-        struct call *call = holder_in(0, &(dlock_options){.expiry_ms = lease_ms});
-        replicas_set(1, 0);
-        reply_late(WAIT, BLOCKS);
-        assert_yes(dlock_once_finish(&call->lock, "id", LEASE), &call->lock);
-        assert_yes(dlock_release(&call->lock), &call->lock);
-        world_flush(&the_world);
-        scene_end();
-    }
+    master_begin_counted(PLAIN, 1);
+    struct call *call = holder_in(0, &(dlock_options){.expiry_ms = 700});
+    replicas_set(1, 0);
+
+    const int64_t began_at = the_world.now;
+    assert_no(dlock_once_finish(&call->lock, "id", LEASE), &call->lock, DLOCK_UNREACHABLE);
+    assert_about(the_world.now - began_at, SECOND);
+    world_flush(&the_world);
+    dlock_forget(&call->lock);
+    scene_end();
 }
 
 TEST(a_hand_off_needs_an_extend_only_if_there_is_a_replica)
